@@ -15,7 +15,7 @@
 namespace mergewise {
 namespace {
 
-// `deferred_gather` takes no place from the buckets, and is measured only if it could be advised.
+// `deferred_gather` takes no place from the buckets, and is measured only if it could get a row.
 std::vector<ShortlistEntry> shortlist_with_deferring(std::vector<PredictedPlan> plans,
                                                      std::size_t max_count) {
   const auto deferring =

@@ -117,11 +117,9 @@ const char* name_of(Verdict verdict) {
 std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
   if (advice.is_null() || advice.at("settings").empty()) return std::nullopt;
   const nlohmann::json& setting = advice.at("settings").at(0);
-  std::size_t index = setting.at("advised").is_null() ? setting.at("rows").at(0).at("candidate")
-                                                      : setting.at("advised");
-  // The recommendation is one of buckets, which a DDP takes without any call.
-  if (setting.at("candidates").at(index).contains("defer_updates"))
-    index = setting.at("without_defer_updates");
+  const std::size_t index = setting.at("advised").is_null()
+                                ? setting.at("rows").at(0).at("candidate")
+                                : setting.at("advised");
   return setting.at("candidates").at(index).at("case").get<std::size_t>();
 }
 

@@ -31,16 +31,13 @@ struct Chooser {
   std::optional<std::size_t> baseline;
   const Training& training;
   const Evidence& evidence;
-  bool allows_deferring = true;
 
   [[nodiscard]] Complexity complexity(std::size_t index) const {
     return complexity_of(all[index].setting, training);
   }
 
-  // In a tie, keeping the buckets comes first, then those of `robust`, then all others, and
-  // then `defer_updates`.
+  // In a tie, keeping the buckets comes first, then those of `robust`, and then all others.
   [[nodiscard]] int tie_rank(std::size_t index) const {
-    if (all[index].defers()) return 3;
     if (!all[index].shards() && !changes_buckets(all[index].ddp(), training)) return 0;
     return all[index].is_named_robust ? 1 : 2;
   }
@@ -52,7 +49,6 @@ struct Chooser {
 
   // Even a framework's default gives way if its sums are inexact and it can reduce in fp32.
   [[nodiscard]] bool is_eligible(std::size_t index) const {
-    if (all[index].defers() && !allows_deferring) return false;
     if (index == baseline && training.is_running) return all[index].fits;
     const Setting& setting = all[index].setting;
     const bool is_inexact = all[index].shards() && training.rules().sets_reduce_dtype &&
@@ -174,12 +170,6 @@ Choice choose(std::span<const Candidate> candidates, std::optional<std::size_t> 
   }
   if (!choice.lossless) return choice;
   choice.advised = chooser.advised(*choice.lossless, choice.lossy);
-  if (!candidates[*choice.lossless].defers()) return choice;
-  const Chooser plain{candidates, baseline, training, evidence, false};
-  choice.without_deferring = plain.best_of({"none"});
-  if (choice.without_deferring && choice.advised == choice.lossless)
-    choice.without_deferring = plain.advised(*choice.without_deferring, choice.lossy);
-  return choice;
   return choice;
 }
 

@@ -59,9 +59,7 @@ struct Candidate {
   bool is_named_robust = false;       ///< whether that is a label of the strategy `robust`
   std::vector<std::string> labels{};  ///< of its cases
 
-  /// Only if it defers(): the bytes that it adds on each rank, and its plan with the name of its
-  /// file. A large simulation leaves these two empty.
-  double deferring_bytes = 0;
+  /// Only if it defers(): its plan, and the name of its file. A large simulation leaves both empty.
   JsonMember plan{};
   std::string plan_file{};
 
@@ -98,15 +96,12 @@ struct Choice {
   std::optional<std::size_t> advised;
   /// The best setting of each other compressor, in the order of the candidates.
   std::vector<std::size_t> lossy;
-  /// Only if `lossless` defers(): what takes its place if that call is left out. That is the
-  /// advised setting if the call is advised, and otherwise the best lossless one.
-  std::optional<std::size_t> without_deferring{};
 };
 
-/// The best setting of a compressor is the simplest one that no other with it beats. A tie between
-/// measured changes of the buckets goes to `robust`. Of lossless, 16 bits and int8, the safest is
-/// advised that is within kMinLossyGain of the fastest. Only what the framework can set counts.
-/// `baseline` is what the user has, if its time is known.
+/// The best setting of a compressor is the simplest one that no other with it beats. A tie
+/// between measured changes of the buckets goes to `robust`. Of lossless, 16 bits and int8, the
+/// safest is advised that is within kMinLossyGain of the fastest. Only what the framework can set
+/// counts. `baseline` is what the user has, if its time is known.
 [[nodiscard]] Choice choose(std::span<const Candidate> candidates,
                             std::optional<std::size_t> baseline, const Training& training,
                             const Evidence& evidence = {});

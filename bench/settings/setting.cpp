@@ -163,8 +163,7 @@ Complexity complexity_of(const Setting& setting, const Training& training) {
 
 bool can_set(const Setting& setting, const Training& training) {
   if (const auto* ddp = std::get_if<DdpSetting>(&setting))
-    return defers_updates(setting) || !changes_buckets(*ddp, training) ||
-           can_set_buckets(*ddp, training);
+    return !changes_buckets(*ddp, training) || can_set_buckets(*ddp, training);
   return can_set_switches(std::get<FsdpSetting>(setting).sharding, training);
 }
 

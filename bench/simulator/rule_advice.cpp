@@ -5,6 +5,7 @@
 #include "bench/core/quantity.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
+#include "bench/loaders/compressor_choice.hpp"
 #include "bench/plan_export/framework_rules.hpp"
 #include "bench/settings/bucket_caps.hpp"
 #include "bench/simulator/memory_fit.hpp"
@@ -17,11 +18,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <cmath>
+#include <set>
 
 namespace mergewise {
 namespace {
 
 constexpr Bytes kTriedFusionMebibytes[] = {128, 32, 8};
+constexpr double kRoundCyclesMs[] = {1, 2, 3, 5, 7, 10, 15, 20, 30, 50};
+constexpr double kCycleTolerance = 0.05;
 
 ChoiceConfig with_option(ChoiceConfig rule, const char* name, OptionValue value) {
   rule.options.set(name, std::move(value));
@@ -71,6 +77,44 @@ Candidate candidate_with(const ChoiceConfig& rule, const Scenario& scenario,
     candidate.fits = !candidate.peak->exceeds_gpu();
   }
   return candidate;
+}
+
+double cycle_of(const ChoiceConfig& rule) {
+  return static_cast<double>(complete_options(rule).integer(kHorovodCycle));
+}
+
+ChoiceConfig with_cycle(const ChoiceConfig& rule, double cycle_ns) {
+  return with_option(rule, kHorovodCycle, std::max<std::int64_t>(std::llround(cycle_ns), 1));
+}
+
+// The best cycle often ends just after the last gradient, so a slightly shorter one loses a whole
+// cycle.
+bool gains_around_its_cycle(const ChoiceConfig& rule, const TimeModel& model, Nanoseconds to_beat) {
+  return std::ranges::all_of(std::array{-1.0, -0.5, 0.5, 1.0}, [&](double share) {
+    const DdpSetting near{.rule = with_cycle(rule, cycle_of(rule) * (1 + share * kCycleTolerance))};
+    return predict_iteration(model, plan_of(model, near)) < to_beat;
+  });
+}
+
+// Replaces the candidates that gain only at their exact cycle. The first is the present setting.
+void replace_fragile_cycles(std::vector<Candidate>& candidates, const Scenario& scenario,
+                            const TimeModel& model) {
+  const Candidate present = candidates.front();
+  const auto is_fragile = [&](const Candidate& candidate) {
+    return candidate.step_ns < present.step_ns &&
+           !gains_around_its_cycle(candidate.ddp().rule.value(), model, present.step_ns);
+  };
+  const Candidate best = std::ranges::min(candidates, {}, &Candidate::step_ns);
+  if (is_fragile(best)) {
+    const ChoiceConfig& rule = best.ddp().rule.value();
+    std::set<double> cycles{1e5 * std::ceil(cycle_of(rule) / (1 - kCycleTolerance) / 1e5)};
+    for (const double milliseconds : kRoundCyclesMs) cycles.insert(1e6 * milliseconds);
+    for (const double cycle : cycles) {
+      Candidate other = candidate_with(with_cycle(rule, cycle), scenario, model);
+      if (other.step_ns < present.step_ns) candidates.push_back(std::move(other));
+    }
+  }
+  std::erase_if(candidates, is_fragile);
 }
 
 class RuleWriter {
@@ -145,7 +189,13 @@ class RuleWriter {
     advice_.action = advice_.question.sends
                          ? "Keep your setting: no value is predicted to save 2 %."
                          : "Keep your setting: a single rank sends nothing.";
-    if (!advice_.question.sends || present_.id == Horovod().id()) return;
+    if (!advice_.question.sends) return;
+    if (present_.id == Horovod().id()) {
+      advice_.action =
+          "Keep your setting: no value is predicted to save 2 % and to gain with a cycle that is 5 "
+          "% off.";
+      return;
+    }
     advice_.notes.push_back(fmt::format("This assumes that you overlap communication with {}.",
                                         present_.id == Deepspeed().id() ? "`overlap_comm`"
                                         : present_.options.is_word(kDistributedOptimizer, "true")
@@ -203,11 +253,8 @@ class RuleWriter {
   const Candidate& baseline_;
 };
 
-}  // namespace
-
-std::vector<Candidate> rule_candidates(const Simulation& simulation, const Scenario& scenario,
-                                       const TimeModel& model) {
-  if (!model.wire().dense()) return {};
+std::vector<Candidate> tried_values(const Simulation& simulation, const Scenario& scenario,
+                                    const TimeModel& model) {
   std::vector<Candidate> candidates;
   std::vector<ChoiceConfig> searches;
   try {
@@ -225,7 +272,43 @@ std::vector<Candidate> rule_candidates(const Simulation& simulation, const Scena
     return candidates;
   for (const ChoiceConfig& search : searches)
     candidates.push_back(candidate_with(search, scenario, model));
+  if (present.ddp().rule.value().id == Horovod().id())
+    replace_fragile_cycles(candidates, scenario, model);
   return candidates;
+}
+
+}  // namespace
+
+std::vector<Candidate> rule_candidates(const Simulation& simulation, const Scenario& scenario,
+                                       const TimeModel& model) {
+  return model.wire().dense() ? tried_values(simulation, scenario, model)
+                              : std::vector<Candidate>();
+}
+
+void add_compressed_horovod(SettingAdvice& advice, const Simulation& simulation,
+                            std::span<const Scenario> scenarios) {
+  const Question& asked = advice.question;
+  const Training& training = asked.training;
+  if (!advice.choice.advised || !training.keeps_rule ||
+      training.current.rule.value().id != Horovod().id())
+    return;
+  for (const Scenario& scenario : scenarios) {
+    const TimeModel model(profile_of(scenario));
+    if (model.wire().dense() || !model.has_transfer_cost()) continue;
+    const std::vector<Candidate> tried = tried_values(simulation, scenario, model);
+    if (tried.empty()) continue;
+    const Candidate& present = tried.front();
+    const Candidate& best = tried[choose(tried, 0, training).advised.value_or(0)];
+    const std::string change =
+        &best == &present
+            ? "no other value pays"
+            : fmt::format("{} would save another {}", setting_name(best.setting, training),
+                          percent_text(saving(best.step_ns, present.step_ns)));
+    advice.headline +=
+        fmt::format(" With the lossy {}, your setting takes {} instead of {}, and {}.",
+                    label_of(*scenario.compressor), step_text(present.step_ns, true),
+                    step_text(asked.candidates[asked.baseline.value()].step_ns, true), change);
+  }
 }
 
 SettingAdvice advise_on_rule(Question question, const Job& job, bool detailed) {

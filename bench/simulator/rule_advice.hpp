@@ -19,4 +19,9 @@ namespace mergewise {
 /// The question has these candidates. With `detailed`, the advised one gets its timeline.
 [[nodiscard]] SettingAdvice advise_on_rule(Question question, const Job& job, bool detailed);
 
+/// Adds to the headline for Horovod what each compressor of these scenarios changes, since the user
+/// may already run it. Any other advice stays as it is.
+void add_compressed_horovod(SettingAdvice& advice, const Simulation& simulation,
+                            std::span<const Scenario> scenarios);
+
 }  // namespace mergewise

@@ -112,9 +112,15 @@ void add_other_checkpointing(const Simulation& simulation, const Job& job, bool 
   std::ranges::stable_sort(setting.candidates, {}, &Candidate::loss);
 }
 
-void add_deferring(Question& question, const Job& job, bool detailed) {
-  if (may_defer(question) && deferring_pays(question, question.candidates[0].compute_ns.value()))
-    add_predicted_deferring(question, profile_of(job.scenario()), detailed);
+void add_deferring(SettingAdvice& advice, const Job& job, std::span<const CaseRecord> cases,
+                   std::span<const CaseRow> rows, bool detailed) {
+  Question& question = advice.question;
+  if (!advice.choice.advised || !may_defer(question) ||
+      !deferring_pays(question, question.compute_ns.value()))
+    return;
+  show_predicted_deferring(advice, profile_of(job.scenario()), detailed);
+  if (question.candidates.back().defers())
+    link_cases(std::span(question.candidates).last(1), cases, rows, question.cases);
 }
 
 SettingAdvice advise_on_job(Question question, const Job& job, std::span<const Scenario> scenarios,
@@ -141,7 +147,6 @@ std::optional<SettingAdvice> advice_for(const Simulation& simulation, const Job&
                     .baseline = 0,
                     .training = job.training,
                     .sends = job.ranks > 1};
-  add_deferring(question, job, false);
   return advise_on_job(std::move(question), job, other.scenarios, false);
 }
 
@@ -356,9 +361,6 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.sends = scenario.ranks > 1;
   question.untried = why_untried(simulation, scenario);
   question.is_limited = !left_out.empty();
-  add_deferring(question, job, detailed);
-  if (question.candidates.back().defers())
-    link_cases(std::span(question.candidates).last(1), cases, rows, question.cases);
 
   SettingAdvice advice = advise_on_job(std::move(question), job, setting.scenarios, detailed);
   *advice.job = to_json(job);
@@ -372,6 +374,9 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   if (const std::string doubt = doubt_of(simulation, *scenario.workload); !doubt.empty())
     advice.doubt = advice.doubt.empty() ? doubt : doubt + " " + advice.doubt;
   respect_measurements(job, simulation.fit, advice);
+  add_lossless_buckets(advice);
+  add_deferring(advice, job, cases, rows, detailed);
+  add_compressed_horovod(advice, simulation, setting.scenarios);
   add_findings(simulation, job, setting.scenarios, detailed, advice);
   note_scaled_costs(scenario, cases, advice);
   if (!detailed) {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The advice offers `defer_updates` where the call can run and pays, and says what it compared."""
+"""The advice never chooses `defer_updates`, but shows it as an experiment where the call can run and pays."""
 
 import ast
 import json
@@ -20,7 +20,7 @@ def empty_directory(tmp_path, monkeypatch):
 
 
 def printed(program, command):
-    done = program.run(*command.split(), COLUMNS="400")
+    done = program.run(*command.split(), timeout=900, COLUMNS="600")
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -34,27 +34,30 @@ def plan_named_in(text):
 
 
 def offers(setting):
-    return any("defer_updates" in candidate for candidate in setting["candidates"])
+    """Returns the call's candidate, if it has one."""
+    return next((candidate for candidate in setting["candidates"] if "defer_updates" in candidate), None)
 
 
 def test_the_printed_line_names_the_plan_that_has_the_promised_step(program):
     text, setting = ask(program, f"{JOB} --compressor none")
-    advised, other = (setting["candidates"][setting[key]] for key in ("advised", "without_defer_updates"))
-    assert setting["outcome"] == "defer" and not advised["lossy"] and "defer_updates" not in other
-    assert "experimental" in text and "NCCL_LAUNCH_ORDER_IMPLICIT=1" in text and "Without the call" in text
+    call, advised = offers(setting), setting["candidates"][setting["advised"]]
+    assert "defer_updates" not in advised and "defer_updates" not in setting["code"] + setting["headline"]
+    assert re.search(r"(?m)^defer_updates .* experimental$", text) and "NCCL_LAUNCH_ORDER_IMPLICIT" not in text
+    (note,) = (note for note in setting["notes"] if "defer_updates" in note)
+    assert "broadcast_buffers=False" in note and "export your own model" in note
     planned = json.loads(printed(program, f"plan {JOB} --strategy deferred_gather --format json"))
     saved = plan_named_in(text)
     assert {"tensors", "shapes", "groups", "sends"} <= saved.keys() and saved.items() <= planned.items()
-    assert advised["step_ns"] == pytest.approx(planned["iteration_ns"])
-    assert other["step_ns"] - advised["step_ns"] >= 0.05 * setting["candidates"][setting["baseline"]]["step_ns"]
-    assert advised["plan_file"] in advice_html("out/result.json")
+    assert call["step_ns"] == pytest.approx(planned["iteration_ns"])
+    assert advised["step_ns"] - call["step_ns"] >= 0.05 * setting["candidates"][setting["baseline"]]["step_ns"]
+    assert call["plan_file"] in advice_html("out/result.json")
 
 
 def test_a_moved_result_names_its_plan_or_says_that_it_is_missing(program):
     _, setting = ask(program, f"{JOB} --compressor none")
     Path("out").rename('a"b')
     assert plan_named_in(printed(program, 'diagnose a"b --advice'))["strategy"] == "deferred_gather"
-    Path('a"b', setting["candidates"][setting["advised"]]["plan_file"]).unlink()
+    Path('a"b', offers(setting)["plan_file"]).unlink()
     assert "That file is missing" in printed(program, 'diagnose a"b --advice')
 
 
@@ -65,20 +68,19 @@ def test_the_saved_plan_is_no_case_of_a_comparison(program):
     assert "missing" not in printed(program, "compare --exact base out")
 
 
-def test_a_lossy_setting_must_beat_the_call(program):
-    _, setting = ask(program, JOB)
-    lossy = min(candidate["step_ns"] for candidate in setting["candidates"] if candidate["lossy"])
-    assert setting["outcome"] == "defer" and lossy < setting["candidates"][setting["advised"]]["step_ns"] <= 1.1 * lossy
-    text, setting = ask(program, SLOW_JOB)
-    assert setting["outcome"] == "compress" and "NCCL_LAUNCH_ORDER_IMPLICIT=1" in text
-    assert "The best lossless setting is the experimental `mergewise.defer_updates(" in text
-    assert plan_named_in(text)["strategy"] == "deferred_gather"
+@pytest.mark.parametrize("job", [JOB, SLOW_JOB])
+def test_the_advice_is_that_of_a_framework_without_the_call(program, job):
+    def chosen(setting):
+        return [setting["candidates"][setting[key]]["step_ns"] for key in ("advised", "lossless")]
+
+    (text, shown), (_, without) = ask(program, job), ask(program, f"{job} --framework lightning")
+    assert shown["outcome"] == "compress" and chosen(shown) == chosen(without) and not offers(without)
+    assert plan_named_in(text)["strategy"] == "deferred_gather" and "the best lossless setting is" in text
 
 
 @pytest.mark.parametrize(("flags", "reason"), [
     (SLOW_JOB.replace("gbps 3", "gbps 8") + " --arithmetic fp16", "loss scaling"),
     (f"{SLOW_JOB} --option find_unused_parameters=true", "declines `find_unused_parameters`"),
-    (f"{SLOW_JOB} --framework trainer", "declines `find_unused_parameters`"),
     ("--model bert_base --batch 32 --gpu v100 --nodes 2 --network-gbps 10", "could cost the host"),
     ("--model vgg16 --batch 16 --gpu v100 --gpu-memory 5GiB --nodes 2 --network-gbps 25", "too much memory")])
 def test_a_job_that_cannot_use_the_call_is_told_why(program, flags, reason):
@@ -92,25 +94,23 @@ def test_it_is_only_for_a_job_under_ddp_that_gains(program, flags):
     assert not offers(ask(program, flags)[1])
 
 
-@pytest.mark.parametrize(("flags", "line"), [
-    ("--framework accelerate", "accelerator.prepare()"), ("--framework lightning", "configure_optimizers()"),
-    ("--framework trainer --option find_unused_parameters=false", "trainer.create_optimizer()")])
-def test_a_framework_is_told_where_the_call_goes(program, flags, line):
-    code = ask(program, f"{JOB} --compressor none {flags}")[1]["code"]
-    assert line in code and ast.parse(code)
+@pytest.mark.parametrize(("framework", "is_shown"), [
+    ("accelerate", True), ("lightning", False), ("trainer", False), ("trainer --option find_unused_parameters=false", False)])
+def test_a_framework_with_a_collective_between_its_steps_gets_no_word_of_it(program, framework, is_shown):
+    assert ("defer_updates" in ask(program, f"{JOB} --compressor none --framework {framework}")[0]) == is_shown
 
 
 def test_a_large_sweep_stores_no_plans(program):
     text, setting = ask(program, f"{JOB} --strategy ddp --compressor none --network-latency-us "
                         + ",".join(map(str, range(10, 35))))
-    assert setting["outcome"] == "defer" and "plan" not in setting["candidates"][setting["advised"]]
+    assert "plan" not in offers(setting)
     assert "mergewise plan --strategy deferred_gather -o plan.json" in text
 
 
-def write_model():
-    tensors = [{"name": f"t{index}", "bytes": 250_000, "backward_ms": 10} for index in range(8)]
+def write_model(scale=1):
+    tensors = [{"name": f"t{index}", "bytes": int(250_000 * scale), "backward_ms": 10 * scale} for index in range(8)]
     Path("model.json").write_text(json.dumps(
-        {"schema": "mergewise/model/1", "name": "own", "forward_ms": 80, "tensors": tensors}))
+        {"schema": "mergewise/model/1", "name": "own", "forward_ms": 80 * scale, "tensors": tensors}))
     return "--model model.json --link 100,0.1"
 
 
@@ -118,9 +118,9 @@ def write_model():
 def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
     job = write_model() + " --samples 10"
     text, setting = ask(program, f"{job} --strategy ddp,deferred_gather", "run")
-    assert setting["outcome"] == "defer" and not setting["candidates"][setting["advised"]]["predicted"]
+    assert not offers(setting)["predicted"] and not setting["code"]
     assert "DDP follows `deferred_gather` only with `defer_updates`" in text
-    assert "No other buckets for DDP were compared" in text and "No other lossless setting of DDP was measured" in text
+    assert "No other buckets for DDP were compared" in text
     assert plan_named_in(text).items() <= json.loads(
         printed(program, "plan out/result.json --strategy deferred_gather --format json")).items()
     assert not offers(ask(program, f"{job} --strategy ddp,optimal", "run")[1])
@@ -128,7 +128,8 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
 
 @pytest.mark.extended
 def test_recommend_offers_the_call_and_still_writes_buckets_for_ddp(program):
-    # Half of this budget gives each plan four to six samples, which can be too few for an advice.
-    text, setting = ask(program, write_model() + " --budget 60s", "recommend")
-    assert setting["outcome"] == "defer" and plan_named_in(text)["strategy"] == "deferred_gather"
+    # No machine uses this budget up, so every plan gets all its samples.
+    text, setting = ask(program, write_model(0.5) + " --budget 1h", "recommend")
+    assert offers(setting) and "defer_updates" not in setting["code"]
+    assert plan_named_in(text)["strategy"] == "deferred_gather"
     assert json.loads(Path("out/plan.json").read_text())["needs"] == "ddp"

@@ -53,8 +53,7 @@ void keep_candidates(SettingAdvice& advice, const std::vector<std::size_t>& kept
     moved_to[index] = moved.size();
     moved.push_back(std::move(all[index]));
   }
-  for (auto* index : {&advice.question.baseline, &advice.choice.lossless, &advice.choice.advised,
-                      &advice.choice.without_deferring}) {
+  for (auto* index : {&advice.question.baseline, &advice.choice.lossless, &advice.choice.advised}) {
     if (*index) *index = moved_to[**index];
   }
   for (AdviceRow& row : advice.table.rows) {
@@ -141,6 +140,13 @@ void write_table(SettingAdvice& advice, std::vector<std::size_t> shown) {
       asked.training);
   if (!has_limit)
     std::erase_if(advice.table.rows, [](const AdviceRow& row) { return !row.candidate; });
+}
+
+void show_candidate(SettingAdvice& advice, std::size_t index) {
+  std::vector<std::size_t> shown = shown_candidates(advice);
+  const auto is_lossy = [&](std::size_t row) { return advice.question.candidates[row].lossy(); };
+  shown.insert(std::ranges::find_if(shown, is_lossy), index);
+  write_table(advice, std::move(shown));
 }
 
 std::vector<std::size_t> shown_candidates(const SettingAdvice& advice) {

@@ -41,8 +41,6 @@ struct Question {
   /// Settings that the advice usually tries were left out, so its conclusion holds only for the
   /// rest.
   bool is_limited = false;
-  /// A sentence on why `defer_updates` is no candidate, although its plan would pay.
-  std::string withheld{};
   double samples_per_step = 0;       ///< of all ranks; 0 if the batch is unknown
   std::int64_t sequence_length = 0;  ///< 0 unless it is a language model's
   /// Its link was slowed or its layer times were scaled, so its advice is stored but not shown.
@@ -61,8 +59,7 @@ enum class AdviceOutcome {
   kTooLarge,
   kUndecided,
   kUnknown,
-  kDdp,
-  kDefer
+  kDdp
 };
 
 /// The settings of FSDP for a model that gets no code. Each row has a setting's name, and the
@@ -94,12 +91,19 @@ using RatioInterval = std::function<Interval(const Candidate&, const Candidate&)
 /// The question must have a candidate. The caller adds `doubt`, since it knows the measurements.
 [[nodiscard]] SettingAdvice advise(Question question, RatioInterval ratio_interval = {});
 
+/// Adds the best uncompressed buckets to a lossy advice in which FSDP has taken their place, if
+/// they gain.
+void add_lossless_buckets(SettingAdvice& advice);
+
 /// Makes the choice, and drops the candidates that the framework cannot set. It writes no texts but
 /// the notes on the throughput, on compressors that are not advised, and on the framework.
 [[nodiscard]] SettingAdvice decide(Question question);
 
 /// Writes the table with these rows, for the present choice.
 void write_table(SettingAdvice& advice, std::vector<std::size_t> shown);
+
+/// Gives this lossless candidate a row above the lossy ones, unless it has one.
+void show_candidate(SettingAdvice& advice, std::size_t index);
 
 /// Returns the candidates that have a row, in the table's order.
 [[nodiscard]] std::vector<std::size_t> shown_candidates(const SettingAdvice& advice);

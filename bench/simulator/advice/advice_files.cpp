@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <set>
 
 namespace mergewise {
@@ -19,13 +20,22 @@ std::string json_text(const json& value, int indent) {
   return value.dump(indent, ' ', false, json::error_handler_t::replace);
 }
 
-// Returns the advised and the best lossless candidate, unless the job is nobody's training.
+// Returns the advised candidate and the lossless changes in the table, unless the job is nobody's
+// training.
 std::vector<const json*> offered_in(const json& setting) {
   std::vector<const json*> offered;
-  for (const char* key : {"advised", "lossless"}) {
-    if (setting.contains("artificial") || setting.at(key).is_null()) continue;
-    const json* candidate = &setting.at("candidates").at(setting.at(key).get<std::size_t>());
-    if (offered.empty() || offered[0] != candidate) offered.push_back(candidate);
+  if (setting.contains("artificial")) return offered;
+  const auto add = [&](const json& index) {
+    if (index.is_null()) return;
+    const json* candidate = &setting.at("candidates").at(index.get<std::size_t>());
+    if (std::ranges::count(offered, candidate) == 0) offered.push_back(candidate);
+  };
+  add(setting.at("advised"));
+  add(setting.at("lossless"));
+  for (const json& row : setting.at("rows")) {
+    const json& index = row.at("candidate");
+    if (index.is_null() || index == setting.at("baseline")) continue;
+    if (setting.at("candidates").at(index.get<std::size_t>()).at("lossy") == false) add(index);
   }
   return offered;
 }

@@ -16,8 +16,8 @@ namespace mergewise {
 namespace {
 
 // The order is that of AdviceOutcome.
-constexpr std::array kOutcomeIds{"keep",      "buckets", "compress", "shard", "too_large",
-                                 "undecided", "unknown", "ddp",      "defer"};
+constexpr std::array kOutcomeIds{"keep",      "buckets",   "compress", "shard",
+                                 "too_large", "undecided", "unknown",  "ddp"};
 
 constexpr const char* kNobodysTraining =
     "There is no advice, because a job with a slowed link or scaled layer times is nobody's "
@@ -102,8 +102,9 @@ nlohmann::json setting_json(const SettingAdvice& advice) {
                      {"doubt", advice.doubt},
                      {"action", advice.action},
                      {"code", advice.code}};
-  if (advice.choice.without_deferring)
-    out["without_defer_updates"] = *advice.choice.without_deferring;
+  // Scripts that were written when the call could be advised look here for the other advice.
+  if (advice.choice.advised && std::ranges::any_of(question.candidates, &Candidate::defers))
+    out["without_defer_updates"] = *advice.choice.advised;
   if (advice.choice.advised && question.sends && !question.training.named_framework &&
       !question.training.keeps_rule)
     out["notes"].push_back(kFrameworkHint);

@@ -130,6 +130,7 @@ class SettingsTableWriter {
     const bool stays = index == content_.baseline && index == content_.advised &&
                        candidate.shards() && !content_.is_traced && !training_.assumes_sharding;
     if (candidate.lossy() && !stays) remarks.emplace_back("lossy");
+    if (candidate.defers()) remarks.emplace_back("experimental");
     if (!candidate.fits)
       remarks.emplace_back(candidate.peak && !candidate.peak->exceeds_gpu() ? "too tight"
                                                                             : "too large");

@@ -3,7 +3,6 @@
 #include "bench/core/text.hpp"
 #include "bench/settings/strategy_names.hpp"
 #include "bench/simulator/advice/advice.hpp"
-#include "bench/simulator/advice/deferring_advice.hpp"
 #include "bench/simulator/advice/training_code.hpp"
 #include "bench/stats/comparison.hpp"
 
@@ -36,8 +35,11 @@ class DdpAdviceWriter {
       write_change();
     }
     if (!advised().ddp().rule) advice_.code = training_code(advised().ddp(), training_);
-    if (advised().defers()) advice_.code = deferring_code(advised(), training_);
     if (question_.sends) write_notes();
+  }
+
+  [[nodiscard]] std::string best_buckets_note(const Candidate& candidate) const {
+    return "Among bucket sizes, the best lossless setting is " + described(candidate);
   }
 
  private:
@@ -63,8 +65,6 @@ class DdpAdviceWriter {
           all_[chosen].step_ns > (1 + kMinDifference) * all_[fastest].step_ns)
         rows.push_back(fastest);
     };
-    if (choice_.without_deferring && !all_[*choice_.without_deferring].lossy())
-      rows.push_back(*choice_.without_deferring);
     if (choice_.lossless) add_with_fastest(*choice_.lossless);
     for (const std::size_t index : choice_.lossy) {
       // The reader can then tell the gain of the compressor from that of its buckets.
@@ -164,11 +164,6 @@ class DdpAdviceWriter {
                       memory_fault(*baseline().peak), setting_name(best.setting, training_),
                       step_text(best.step_ns, true));
     }
-    if (best.defers()) {
-      advice_.outcome = AdviceOutcome::kDefer;
-      advice_.action = "Add this experimental call, and then train as before:";
-      return;
-    }
     if (best.lossy() && (best.compressor() != baseline().compressor() || baseline().shards())) {
       advice_.outcome = AdviceOutcome::kCompress;
       advice_.action = "Compression is lossy, so check your loss:";
@@ -206,7 +201,7 @@ class DdpAdviceWriter {
     const Candidate* fastest = nullptr;
     for (const Candidate& other : all_) {
       if (!other.fits || other.shards() || other.compressor() != chosen.compressor() ||
-          (other.defers() && choice_.without_deferring) || other.step_ns >= limit)
+          other.step_ns >= limit)
         continue;
       fastest = &other;
       limit = other.step_ns;
@@ -214,16 +209,24 @@ class DdpAdviceWriter {
     return fastest;
   }
 
+  [[nodiscard]] const char* why_passed_over(const Candidate& faster,
+                                            const Candidate& chosen) const {
+    const bool is_large = saving(faster.step_ns, chosen.step_ns) > kMaxOverlooked;
+    const bool is_doubted = !faster.doubts.empty() || !chosen.doubts.empty();
+    if (!faster.predicted && (is_large || is_doubted))
+      return "but the samples are too few or too uneven to confirm that";
+    if (complexity_of(chosen.setting, training_) < complexity_of(faster.setting, training_))
+      return "which is too little to give up the simpler setting";
+    return faster.predicted ? "which is too little for a change" : "which is within the noise";
+  }
+
   [[nodiscard]] std::string preference_note(const Candidate& chosen) const {
     const Candidate* const faster = faster_than(chosen);
     if (faster == nullptr) return "";
-    const bool is_simpler =
-        complexity_of(chosen.setting, training_) < complexity_of(faster->setting, training_);
-    return fmt::format(
-        "{} {} {} faster{}, which is {}.", subject(*faster), faster->predicted ? "would be" : "was",
-        percent_text(saving(faster->step_ns, chosen.step_ns)),
-        &chosen == &advised() ? "" : " than that",
-        is_simpler ? "too little to give up the simpler setting" : "within the noise");
+    return fmt::format("{} {} {} faster{}, {}.", subject(*faster),
+                       faster->predicted ? "would be" : "was",
+                       percent_text(saving(faster->step_ns, chosen.step_ns)),
+                       &chosen == &advised() ? "" : " than that", why_passed_over(*faster, chosen));
   }
 
   [[nodiscard]] std::string lossless_note() const {
@@ -232,57 +235,23 @@ class DdpAdviceWriter {
           "This compares with {}, which is lossy, since uncompressed DDP has no time here.",
           baseline().compressor());
     }
-    if (choice_.without_deferring)
-      return advised().lossy() ? lossless_deferring_note() : advised_deferring_note();
     if (!advised().lossy())
       return advised().predicted || &advised() == &baseline() ? "" : preference_note(advised());
     const Candidate& candidate = all_[choice_.lossless.value()];
     const std::string preference = preference_note(candidate);
+    if (candidate.shards()) return "Without loss, the advice is " + described(candidate);
     if (!preference.empty())
       return fmt::format("Without loss, the advice is {} {}", described(candidate), preference);
     if (has_only_own_buckets()) return "No other lossless setting of DDP was measured.";
-    return "Among bucket sizes, the best lossless setting is " + described(candidate);
+    return best_buckets_note(candidate);
   }
 
   [[nodiscard]] bool has_only_own_buckets() const {
-    return !baseline().predicted && std::ranges::count_if(all_, [](const Candidate& other) {
-                                      return !other.lossy() && !other.defers();
-                                    }) == 1;
+    return !baseline().predicted && std::ranges::count(all_, false, &Candidate::lossy) == 1;
   }
 
   [[nodiscard]] std::string saved_by(const Candidate& candidate) const {
     return percent_text(saving(candidate.step_ns, baseline().step_ns));
-  }
-
-  [[nodiscard]] std::string without_deferring_note(std::string_view best) const {
-    const Candidate& other = all_[choice_.without_deferring.value()];
-    if (other.lossy()) {
-      return fmt::format("Without the call, the advice is the lossy {}, which saves {}.",
-                         candidate_name(other, training_), saved_by(other));
-    }
-    if (has_only_own_buckets()) return "No other lossless setting of DDP was measured.";
-    return fmt::format("Without the call, {} is {}", best, described(other));
-  }
-
-  [[nodiscard]] std::string advised_deferring_note() const {
-    const Candidate& call = all_[choice_.lossless.value()];
-    return fmt::format("{} The call is experimental, and no GPU has run it. {}{}",
-                       without_deferring_note("the advice"),
-                       deferring_requirements(call, training_),
-                       call.plan_file.empty() ? "" : " Its plan is beside the result.");
-  }
-
-  // Beside a lossy advice the note is shorter, so that the whole answer fits on a screen.
-  [[nodiscard]] std::string lossless_deferring_note() const {
-    const Candidate& call = all_[choice_.lossless.value()];
-    const bool is_only_gain =
-        &all_[choice_.without_deferring.value()] == &baseline() && !has_only_own_buckets();
-    return fmt::format(
-        "The best lossless setting is the experimental `{}`, which saves {}.{} No GPU has run the "
-        "call. {}",
-        deferring_call(call, training_), saved_by(call),
-        is_only_gain ? "" : " " + without_deferring_note("it"),
-        deferring_requirements(call, training_));
   }
 
   // Returns the end of a sentence.
@@ -312,7 +281,7 @@ class DdpAdviceWriter {
   void write_notes() {
     std::vector<std::string>& notes = advice_.notes;
     notes.insert(notes.begin(), {origin_note(), caps_requirements(advised().ddp(), training_),
-                                 lossless_note(), question_.withheld, int8_note()});
+                                 lossless_note(), int8_note()});
     std::erase(notes, "");
   }
 
@@ -330,6 +299,22 @@ SettingAdvice advise(Question question, RatioInterval ratio_interval) {
   SettingAdvice advice = decide(std::move(question));
   DdpAdviceWriter(advice, std::move(ratio_interval)).write();
   return advice;
+}
+
+void add_lossless_buckets(SettingAdvice& advice) {
+  const Question& asked = advice.question;
+  const Choice& choice = advice.choice;
+  if (!choice.advised || asked.training.shards) return;
+  const Candidate& advised = asked.candidates[*choice.advised];
+  if (!advised.lossy() || !(advised.shards() || asked.candidates[choice.lossless.value()].shards()))
+    return;
+  std::vector<Candidate> under_ddp = asked.candidates;
+  for (Candidate& candidate : under_ddp) candidate.fits = candidate.fits && !candidate.shards();
+  const std::optional<std::size_t> best =
+      choose(under_ddp, asked.baseline, asked.training).lossless;
+  if (!best || under_ddp[*best].step_ns >= under_ddp[asked.baseline.value()].step_ns) return;
+  show_candidate(advice, *best);
+  advice.notes.push_back(DdpAdviceWriter(advice, {}).best_buckets_note(under_ddp[*best]));
 }
 
 }  // namespace mergewise

@@ -18,7 +18,7 @@ namespace mergewise {
 namespace {
 
 // These are what the call adds to a step on the host. python/README.md has the measurement.
-constexpr Nanoseconds kHostTimePerTensor = 20e3;
+constexpr Nanoseconds kHostTimePerTensor = 30e3;
 constexpr Nanoseconds kHostTimePerBucket = 1e6;
 
 constexpr const char* kUnstoredPlan = "plan.json";
@@ -45,11 +45,29 @@ std::string obstacle(const Question& question, const Candidate& candidate, std::
   return "";
 }
 
+std::string deferring_note(const Candidate& candidate, const Profile& profile,
+                           const std::string& gain) {
+  const bool has_plan = !candidate.plan_file.empty();
+  std::string note = fmt::format(
+      "`mergewise.defer_updates(model, optimizer, plan=\"{}\")` is experimental. Its plan {} and "
+      "needs {} more. On NCCL, a model with buffers needs DDP's `broadcast_buffers=False`. The "
+      "plan fits only this exact model, so export your own model. No GPU has run the call.",
+      has_plan ? candidate.plan_file : kUnstoredPlan, gain,
+      human_bytes(static_cast<Bytes>(deferring_bytes(profile))));
+  if (has_plan) return note;
+  return note +
+         fmt::format(" To get the plan, give this job to `mergewise plan --strategy {} -o {}`.",
+                     kDeferredGatherStrategy, kUnstoredPlan);
+}
+
 }  // namespace
 
 bool may_defer(const Question& question) {
   const Training& training = question.training;
   if (!question.baseline || training.ranks < 2 || training.shards || training.current.rule)
+    return false;
+  // These two issue a collective between the steps, which waits for all deferred all-gathers.
+  if (training.framework() == Framework::kTrainer || training.framework() == Framework::kLightning)
     return false;
   const Candidate& baseline = question.candidates[*question.baseline];
   return baseline.fits && !baseline.lossy();
@@ -74,20 +92,20 @@ double deferring_bytes(const Profile& profile) {
   return 2 * gradients;
 }
 
-void offer_deferring(Question& question, Candidate candidate, const MergePlan& plan,
-                     const Profile& profile, bool stores_plan) {
+void show_deferring(SettingAdvice& advice, Candidate candidate, const MergePlan& plan,
+                    const Profile& profile, bool stores_plan) {
+  Question& question = advice.question;
   candidate.ends = plan.ends();
   candidate.buckets = candidate.ends.size();
+  const double saved =
+      saving(candidate.step_ns, question.candidates[question.baseline.value()].step_ns);
+  const std::string gain = (candidate.predicted ? "would save " : "saves ") + percent_text(saved);
   if (const std::string why = obstacle(question, candidate, profile.tensors.size()); !why.empty()) {
-    question.withheld =
-        fmt::format("The lossless `{}` {} {}, but `defer_updates`, which runs it, {}.",
-                    kDeferredGatherStrategy, candidate.predicted ? "would save" : "saves",
-                    percent_text(saving(candidate.step_ns,
-                                        question.candidates[question.baseline.value()].step_ns)),
-                    why);
+    advice.notes.push_back(
+        fmt::format("The lossless `{}` {}, but `defer_updates`, which runs it, {}.",
+                    kDeferredGatherStrategy, gain, why));
     return;
   }
-  candidate.deferring_bytes = deferring_bytes(profile);
   if (stores_plan) {
     *candidate.plan = plan_file_document(plan, profile);
     // The name follows from the content, so no later run replaces a plan that a training uses.
@@ -95,10 +113,13 @@ void offer_deferring(Question& question, Candidate candidate, const MergePlan& p
         "plan-{:08x}.json",
         digest_of(candidate.plan->dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)));
   }
+  advice.notes.push_back(deferring_note(candidate, profile, gain));
   question.candidates.push_back(std::move(candidate));
+  show_candidate(advice, question.candidates.size() - 1);
 }
 
-void add_predicted_deferring(Question& question, const Profile& profile, bool detailed) {
+void show_predicted_deferring(SettingAdvice& advice, const Profile& profile, bool stores_plan) {
+  const Question& question = advice.question;
   const Candidate& baseline = question.candidates[question.baseline.value()];
   const TimeModel model(profile);
   if (!model.has_cost(Collective::kReduceScatter) || !model.has_cost(Collective::kAllGather) ||
@@ -115,40 +136,13 @@ void add_predicted_deferring(Question& question, const Profile& profile, bool de
   }
   candidate.step_ns = predict_iteration(model, plan);
   if (is_plain(plan) || !deferring_pays(question, candidate.step_ns)) return;
-  if (detailed) candidate.timeline = predict(model, plan);
+  // FSDP may be faster than all buckets.
+  if (candidate.step_ns >= question.candidates[advice.choice.lossless.value()].step_ns) return;
   if (candidate.peak) {
     candidate.peak->unsharded_gradients += deferring_bytes(profile);
     candidate.fits = leaves_headroom(*candidate.peak);
   }
-  offer_deferring(question, std::move(candidate), plan, profile, detailed);
-}
-
-std::string deferring_call(const Candidate& candidate, const Training& training) {
-  return fmt::format(
-      "mergewise.defer_updates(model, {}, plan=\"{}\")",
-      training.framework() == Framework::kTrainer ? "trainer.create_optimizer()" : "optimizer",
-      candidate.plan_file.empty() ? kUnstoredPlan : candidate.plan_file);
-}
-
-std::string deferring_code(const Candidate& candidate, const Training& training) {
-  std::string code = training.rules().has_own_loop ? "" : "import mergewise\n";
-  if (training.framework() == Framework::kTrainer) code += "# Call this before trainer.train().\n";
-  if (training.framework() == Framework::kAccelerate)
-    code += "# Call this after accelerator.prepare().\n";
-  if (training.framework() == Framework::kLightning)
-    code += "# Call this in configure_optimizers(), with the network inside your module.\n";
-  return code + deferring_call(candidate, training);
-}
-
-std::string deferring_requirements(const Candidate& candidate, const Training& training) {
-  std::string text = fmt::format(
-      "It needs up to {} more memory{}.",
-      human_bytes(static_cast<Bytes>(candidate.deferring_bytes)),
-      training.uses_nccl ? ", and NCCL 2.26 with `NCCL_LAUNCH_ORDER_IMPLICIT=1` on all ranks" : "");
-  if (!candidate.plan_file.empty()) return text;
-  return text +
-         fmt::format(" To get its plan, give this job to `mergewise plan --strategy {} -o {}`.",
-                     kDeferredGatherStrategy, kUnstoredPlan);
+  show_deferring(advice, std::move(candidate), plan, profile, stores_plan);
 }
 
 }  // namespace mergewise

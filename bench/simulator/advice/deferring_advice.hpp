@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides whether the advice offers `mergewise.defer_updates`, which gives a stock DDP the schedule
-// of `deferred_gather`, and writes the lines for that call.
+// Shows the experimental `mergewise.defer_updates`, which gives a stock DDP the schedule of
+// `deferred_gather`, beside a finished advice. It is added after the choice, so it is never
+// advised.
 #pragma once
 
 #include "bench/cost/profile.hpp"
 #include "bench/simulator/advice/advice.hpp"
 
 #include <optional>
-#include <string>
 
 namespace mergewise {
 
-/// Returns whether the job runs under DDP, and has an uncompressed baseline to compare with.
+/// Returns whether the job runs under DDP, in a loop where the call can gain, and has an
+/// uncompressed baseline to compare with.
 [[nodiscard]] bool may_defer(const Question& question);
 
 /// Returns whether this step saves kMinDeferringGain of the baseline's more than the fastest
@@ -25,24 +26,13 @@ namespace mergewise {
 /// Returns the bytes that the call adds on each rank in its first steps, where they are most.
 [[nodiscard]] double deferring_bytes(const Profile& profile);
 
-/// Adds the candidate, which has the times and the memory of `plan`, if the call can run that plan
-/// in this job at a profit. Otherwise it says why not in the question's `withheld`. The result
-/// stores the plan only if `stores_plan`. deferring_pays() must hold.
-void offer_deferring(Question& question, Candidate candidate, const MergePlan& plan,
-                     const Profile& profile, bool stores_plan);
+/// Adds a row and a note for the candidate, which has the times and the memory of `plan`, if the
+/// call can run that plan in this job at a profit. Otherwise a note says why not. The result stores
+/// the plan only if `stores_plan`. deferring_pays() must hold.
+void show_deferring(SettingAdvice& advice, Candidate candidate, const MergePlan& plan,
+                    const Profile& profile, bool stores_plan);
 
-/// Plans the call from the uncompressed profile, and offers it if it pays. Only a `detailed`
-/// candidate has its plan and its timeline. may_defer() must hold.
-void add_predicted_deferring(Question& question, const Profile& profile, bool detailed);
-
-/// Returns the call with the candidate's plan, as one line.
-[[nodiscard]] std::string deferring_call(const Candidate& candidate, const Training& training);
-
-/// Returns that call with the lines that it needs, without a final newline.
-[[nodiscard]] std::string deferring_code(const Candidate& candidate, const Training& training);
-
-/// Returns sentences on what the call needs, and on how to get a plan that was not stored.
-[[nodiscard]] std::string deferring_requirements(const Candidate& candidate,
-                                                 const Training& training);
+/// Plans the call from the uncompressed profile, and shows it if it pays. may_defer() must hold.
+void show_predicted_deferring(SettingAdvice& advice, const Profile& profile, bool stores_plan);
 
 }  // namespace mergewise

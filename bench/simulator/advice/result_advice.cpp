@@ -217,8 +217,9 @@ bool has_memory_to_defer(const Result& result, const CaseRecord& record, const P
          result.environment->at(memory).get<double>();
 }
 
-void add_measured_deferring(Question& question, const Result& result,
-                            std::span<const CaseRow> rows) {
+void show_measured_deferring(SettingAdvice& advice, const Result& result,
+                             std::span<const CaseRow> rows) {
+  const Question& question = advice.question;
   if (!may_defer(question)) return;
   const auto found = std::ranges::find_if(question.cases, [&](std::size_t i) {
     const CaseRecord& record = result.cases[i];
@@ -238,17 +239,19 @@ void add_measured_deferring(Question& question, const Result& result,
   if (own.optimal_ns && own.predicted_ns)
     optimum = baseline.step_ns * *own.optimal_ns / *own.predicted_ns;
   if (!deferring_pays(question, candidate.step_ns, optimum)) return;
+  if (compare_pair(result.cases, candidate.cases, baseline.cases).ordering != Ordering::kFaster)
+    return;
   const Profile profile = profile_of_case(result, record);
   const MergePlan plan = whole_plan(record);
   check(plan, profile.tensors.size());
   candidate.fits = has_memory_to_defer(result, record, profile);
-  offer_deferring(question, std::move(candidate), plan, profile, true);
+  show_deferring(advice, std::move(candidate), plan, profile, true);
 }
 
 // A case that the run never reached has no plan yet, so it may have any.
-std::vector<const CaseRecord*> missing_cases(const Question& question,
-                                             std::span<const CaseRecord> cases) {
-  std::vector<const CaseRecord*> missing;
+std::vector<std::size_t> missing_cases(const Question& question,
+                                       std::span<const CaseRecord> cases) {
+  std::vector<std::size_t> missing;
   for (const std::size_t i : question.cases) {
     const CaseRecord& record = cases[i];
     if (record.status == CaseStatus::kSkipped || is_timed(record)) continue;
@@ -257,7 +260,7 @@ std::vector<const CaseRecord*> missing_cases(const Question& question,
     };
     if (record.plan.groups.empty() ||
         (is_settable(record) && std::ranges::none_of(question.candidates, has_its_plan)))
-      missing.push_back(&record);
+      missing.push_back(i);
   }
   return missing;
 }
@@ -282,17 +285,16 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
   const CaseRecord& record =
       result.cases[question.candidates[question.baseline.value_or(0)].cases[0]];
   describe_model(question, record, profile_of_case(result, record));
-  add_measured_deferring(question, result, rows);
   // Simulated layers process no samples, so such a case has no throughput.
   if (!has_real_compute(result)) question.samples_per_step = 0;
   if (record.link)
     question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.link->gbps);
-  const std::vector<const CaseRecord*> missing = missing_cases(question, result.cases);
+  const std::vector<std::size_t> missing = missing_cases(question, result.cases);
   SettingAdvice advice =
       advise(std::move(question), [&](const Candidate& advised, const Candidate& base) {
         return compare(advised, base).ratio.interval;
       });
-  add_uncertainty(advice, result.cases, missing);
+  add_uncertainty(advice, result.cases, rows, missing);
   if (advice.question.training.current.find_unused && advice.choice.advised) {
     advice.notes.emplace_back(
         "The replay fills these buckets in reverse ready order. DDP takes the order of "
@@ -305,6 +307,7 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
         "and without checkpointing.");
   }
   note_missing_comparison(advice, result.cases, request);
+  show_measured_deferring(advice, result, rows);
   return advice;
 }
 
@@ -336,10 +339,11 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
 
   question.title += actual_ratio_text(result.cases[question.cases[0]], rows[question.cases[0]]);
   find_baseline(question);
-  if (may_defer(question)) add_predicted_deferring(question, profile_with("none").value(), true);
   link_cases(question.candidates, result.cases, rows, question.cases);
   SettingAdvice advice = advise(std::move(question));
   add_timelines(advice, profile_with);
+  if (may_defer(advice.question))
+    show_predicted_deferring(advice, profile_with("none").value(), true);
   return advice;
 }
 

@@ -33,8 +33,8 @@ std::string way_to_more_samples(const CaseRecord& record) {
                                : "measure more steps on an idle machine";
 }
 
-std::string rival_name(const CaseRecord& record) {
-  return strategy_name(record.strategy) +
+std::string rival_name(const CaseRecord& record, const CaseRow& row) {
+  return strategy_name(row.label) +
          (record.compressor == "none" ? "" : " with " + record.compressor);
 }
 
@@ -51,13 +51,14 @@ class OpenPoints {
         own_(cases[advised_.cases[0]]),
         keeps_(advice.choice.advised == advice.question.baseline) {}
 
-  void add_measured(const Candidate& rival) {
+  void add_measured(const Candidate& rival, const CaseRow& row) {
     const CaseRecord& record = cases_[rival.cases[0]];
     if (&rival == &advised_ || !competes(record)) return;
     const PlanComparison found = compare_pair(cases_, rival.cases, advised_.cases);
     const Interval& interval = found.ratio.interval;
     const double gain = 1 - found.ratio.value;
-    const std::string observed = fmt::format("{} was {}", rival_name(record), gain_words(gain));
+    const std::string observed =
+        fmt::format("{} was {}", rival_name(record, row), gain_words(gain));
     const CaseRecord& shorter = record.summary->count < own_.summary->count ? record : own_;
     const bool is_wide = found.ordering == Ordering::kInconclusive ||
                          found.ratio.value - interval.low > kMaxOverlooked;
@@ -76,10 +77,10 @@ class OpenPoints {
     }
   }
 
-  void add_missing(const CaseRecord& record) {
+  void add_missing(const CaseRecord& record, const CaseRow& row) {
     if (!competes(record)) return;
     const bool failed = record.status == CaseStatus::kFailed;
-    std::string finding = rival_name(record) + (failed ? " failed" : " was not measured");
+    std::string finding = rival_name(record, row) + (failed ? " failed" : " was not measured");
     const std::optional<double> gain = predicted_gain(record);
     if (gain) finding += ", and is predicted to be " + gain_words(*gain);
     add(record,
@@ -146,13 +147,14 @@ std::string distrust_of(const SettingAdvice& advice, std::span<const CaseRecord>
 }  // namespace
 
 void add_uncertainty(SettingAdvice& advice, std::span<const CaseRecord> cases,
-                     std::span<const CaseRecord* const> missing) {
+                     std::span<const CaseRow> rows, std::span<const std::size_t> missing) {
   const Question& question = advice.question;
   if (!question.baseline || !advice.choice.advised || !question.sends) return;
   advice.doubt = distrust_of(advice, cases);
   OpenPoints points(advice, cases);
-  for (const Candidate& candidate : question.candidates) points.add_measured(candidate);
-  for (const CaseRecord* record : missing) points.add_missing(*record);
+  for (const Candidate& candidate : question.candidates)
+    points.add_measured(candidate, rows[candidate.cases[0]]);
+  for (const std::size_t index : missing) points.add_missing(cases[index], rows[index]);
   const std::optional<OpenPoint> open = points.largest();
   if (!open) return;
   const std::string action = fmt::format("To decide it, {}.", open->remedy);

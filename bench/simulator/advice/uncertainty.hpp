@@ -11,6 +11,6 @@ namespace mergewise {
 /// Adds the doubts to the advice of a run. "Keep" becomes "undecided" unless the measurements
 /// exclude a gain. `missing` has the cases without a time that would have been further candidates.
 void add_uncertainty(SettingAdvice& advice, std::span<const CaseRecord> cases,
-                     std::span<const CaseRecord* const> missing);
+                     std::span<const CaseRow> rows, std::span<const std::size_t> missing);
 
 }  // namespace mergewise

@@ -84,6 +84,23 @@ TEST(TrainingCode, GlooAndTrainerGetOurBf16InPlaceOfTheHook) {
                 testing::EndsWith("compress_gradients(model, \"bf16\")"));
 }
 
+TEST(Advice, ALargeUnprovenGainIsNotCalledNoise) {
+  const auto notes_with = [](double rival_step) {
+    Question question{.title = "",
+                      .candidates = {dense(200), dense(100, 1), dense(rival_step, 1)},
+                      .baseline = 0};
+    for (Candidate& candidate : question.candidates) candidate.predicted = false;
+    question.evidence.measurably_faster = [](const Candidate& one, const Candidate& other) {
+      return one.step_ns == 100 && other.step_ns == 200;
+    };
+    return advise(question).notes;
+  };
+  EXPECT_THAT(notes_with(73),
+              testing::Contains(HasSubstr("27.0 % faster, but the samples are too few")));
+  EXPECT_THAT(notes_with(99),
+              testing::Contains(HasSubstr("1.0 % faster, which is within the noise")));
+}
+
 TEST(StepText, APredictionHasThreeDigits) {
   EXPECT_EQ(step_text(29347.4e6, true), "29.3 s");
   EXPECT_EQ(step_text(999.7e6, true), "1.00 s");
