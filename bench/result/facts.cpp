@@ -72,6 +72,10 @@ bool steers_nothing(std::string_view name) {
       "CUDA_CACHE_", "CUDA_MPS_",   "CUDA_PATH",      "CUDA_VISIBLE_", "FI_LOG_", "NCCL_COMM_ID",
       "NCCL_DEBUG",  "NCCL_HOSTID", "NCCL_PROFILER_", "OMP_PLACES",    "SLURM_",  "UCX_LOG_"};
   constexpr std::string_view kEndings[]{"_DIR", "_FILE", "_HOME", "_ROOT", "_VERSION", "_VNI"};
+  // These look like those, but choose NCCL's routes and settings, or a process's share of a GPU.
+  constexpr std::string_view kSteering[]{"CUDA_MPS_ACTIVE_THREAD_PERCENTAGE", "NCCL_CONF_FILE",
+                                         "NCCL_GRAPH_FILE", "NCCL_TOPO_FILE"};
+  if (std::ranges::count(kSteering, name) > 0) return false;
   return std::ranges::any_of(kBeginnings, [&](auto text) { return name.starts_with(text); }) ||
          std::ranges::any_of(kEndings, [&](auto text) { return name.ends_with(text); });
 }

@@ -20,10 +20,9 @@ namespace {
 
 using nlohmann::json;
 
-// A requeued job may find another release or other hosts, and the user may have fixed a script
-// that failed. The result lists the environment of each start.
-constexpr std::string_view kMayDifferOnResuming[]{"interfaces", "nccl_network", "scripts",
-                                                  "version."};
+// A requeued job may find another release or other hosts. The result lists the environment of each
+// start.
+constexpr std::string_view kMayDifferOnResuming[]{"interfaces", "nccl_network", "version."};
 
 // A changed default of a release is no change of the user's config.
 void use_earlier_default(json& facts) {
@@ -33,13 +32,6 @@ void use_earlier_default(json& facts) {
   if (facts.contains("config.nccl")) replace(facts["config.nccl"]);
   if (facts.contains("config.nccl_sweep"))
     std::ranges::for_each(facts["config.nccl_sweep"], replace);
-}
-
-std::optional<RunDifference> change_since(const json& earlier, const Result& result) {
-  json now = facts_of(
-      {{"config", *result.config}, {"setup", *result.setup}, {"environment", *result.environment}});
-  if (earlier.value("method", 1) < kMethodOfPaddingInPlace) use_earlier_default(now);
-  return difference_of_facts(facts_of(earlier), now, kMayDifferOnResuming);
 }
 
 std::string job_of(const json& record) {
@@ -60,12 +52,29 @@ json checked_fitted_jobs(const json& earlier) {
   return jobs;
 }
 
-void take_finished_sets(Result& result, const json& earlier) {
+std::set<std::string> unfinished_sets(const json& earlier) {
   std::set<std::string> unfinished;
   for (const json& record : earlier.at("cases")) {
     if (record.at("status") == "partial" || record.at("status") == "failed")
       unfinished.insert(set_of(record));
   }
+  return unfinished;
+}
+
+std::optional<RunDifference> change_since(const json& earlier, const Result& result) {
+  json now = facts_of(
+      {{"config", *result.config}, {"setup", *result.setup}, {"environment", *result.environment}});
+  if (earlier.value("method", 1) < kMethodOfPaddingInPlace) use_earlier_default(now);
+  // The user may have fixed a script that failed, but one name must not stand for two versions.
+  const std::set<std::string> unfinished = unfinished_sets(earlier);
+  const auto is_dropped = [&](const json& record) { return unfinished.contains(set_of(record)); };
+  if (std::all_of(earlier.at("cases").begin(), earlier.at("cases").end(), is_dropped))
+    now.erase("scripts");
+  return difference_of_facts(facts_of(earlier), now, kMayDifferOnResuming);
+}
+
+void take_finished_sets(Result& result, const json& earlier) {
+  const std::set<std::string> unfinished = unfinished_sets(earlier);
   json kept{
       {"cases", json::array()}, {"profiles", json::object()}, {"calibrations", json::array()}};
   std::vector<CaseRecord> cases;

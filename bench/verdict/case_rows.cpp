@@ -167,7 +167,9 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) 
   if (!record.sweep.empty()) remarks.push_back("NCCL: " + record.sweep);
   if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));
   const bool predicted = verdict.basis == VerdictBasis::kPredicted;
-  return {{"job", markdown_text(setting_label(record))},
+  const std::string missed =
+      row.missed_ratio ? " (it has a ratio of " + ratio_text(*row.missed_ratio) + ")" : "";
+  return {{"job", markdown_text(setting_label(record) + missed)},
           {"compressor", markdown_text(record.compressor)},
           {"strategy", markdown_text(row.label)},
           {"buckets", buckets_text(row)},
@@ -200,6 +202,11 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
       for (const std::string& name : is_csv ? swept : std::set<std::string>()) {
         header.push_back(csv_text(name));
         cells.push_back(swept_cell(own.row, name));
+      }
+      if (is_csv) {  // It comes last, so that the other columns keep their positions.
+        header.emplace_back("comm_ratio");
+        cells.push_back(
+            csv_number(own.row.missed_ratio ? own.row.missed_ratio : own.record.comm_ratio));
       }
       if (text.empty()) {
         add_line(header);

@@ -13,6 +13,7 @@ from page_text import page_of
 from processes import ROOT, result_of
 
 RULE = ("--strategy-command", f"mine={sys.executable} rule.py")
+STEERING = ("NCCL_TOPO_FILE", "NCCL_GRAPH_FILE", "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE")
 
 
 @pytest.fixture(scope="module")
@@ -50,10 +51,11 @@ def site(first: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 @pytest.mark.parametrize(("file", "flags", "variables", "said", "resumes"), [
     (None, ("--strategy-command", "mine=echo {groups: [2]}"), {}, "--strategy-command `mine`", False),
     (("plan.json", '{"groups": [1, 2]}'), RULE, {}, "the plan in `plan.json`", False),
-    (("rule.py", "print(dict(groups=[1, 2]))"), RULE, {}, "the script of `mine`", True),
+    (("rule.py", "print(dict(groups=[1, 2]))"), RULE, {}, "the script of `mine`", False),
+    *((None, RULE, {name: "50"}, f"the variable `{name}`", False) for name in STEERING),
     (None, RULE, {"NCCL_IB_DISABLE": "1"}, "the variable `NCCL_IB_DISABLE`", False),
     (None, RULE, {"NCCL_DEBUG": "INFO", "SLURM_JOB_ID": "7", "CUDA_HOME": "/other"}, "", True)],
-    ids=["command", "plan", "script", "variable", "nothing"])
+    ids=["command", "plan", "script", *STEERING, "variable", "nothing"])
 def test_another_benchmark_is_neither_pooled_nor_resumed(program: Any, file: tuple[str, str] | None,
                                                          flags: tuple[str, ...], variables: dict[str, str], said: str,
                                                          resumes: bool) -> None:
@@ -93,11 +95,56 @@ def test_python_finds_the_same_facts_in_a_result_that_stores_none() -> None:
 
 def test_resuming_measures_a_failed_case_again_and_keeps_the_order(program: Any) -> None:
     Path("c.yaml").write_text(Path("c.yaml").read_text().replace("ranks: [2]", "ranks: [1, 2]"))
-    Path("rule.py").write_text("import json, sys\nassert json.load(sys.stdin)['ranks'] == 2\nprint(dict(groups=[2]))")
+    Path("rule.py").write_text("import json, os, sys\nassert json.load(sys.stdin)['ranks'] == 2 or os.path.exists('out/fixed')\n"
+                               "print(dict(groups=[2]))")
     assert program.run("run", "c.yaml", *RULE, "--out", "out/run").returncode == 3
     before = result_of(Path("out/run"))["cases"]
     assert [case["status"] for case in before] == ["ok", "ok", "failed", "ok", "ok", "ok"]
-    Path("rule.py").write_text("print(dict(groups=[2]))")
+    Path("out/fixed").touch()
     after = program.json("run", "c.yaml", *RULE, "--out", "out/run", "--resume", "--json")["cases"]
     assert [(case["status"], case["ranks"]) for case in after] == [("ok", 1)] * 3 + [("ok", 2)] * 3
     assert after[3:] == before[3:]
+
+
+def test_a_script_that_never_worked_may_be_fixed_before_resuming(program: Any) -> None:
+    for script, code in (("raise SystemExit(1)", 3), ("print(dict(groups=[2]))", 0)):
+        Path("rule.py").write_text(script)
+        assert program.run("run", "c.yaml", *RULE, "--out", "out/run", "--resume").returncode == code
+
+
+# These two commands derive the facts as a run does, so an edit must reach the part of the result that a fact is from.
+SOURCES = {"models": "setup.networks", "commands": "setup.strategy_commands", "variables": "environment.settings.NCCL_ALGO",
+           "version.mergewise": "environment.mergewise.version", "version.commit": "environment.mergewise.git_revision",
+           "version.method": "method"}
+# A requeued job may find another release.
+IRRELEVANT = {"rank": set(), "resume": {"version.mergewise", "version.commit", "version.method"}}
+
+
+def edited(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: edited(own) for key, own in value.items()}
+    if isinstance(value, list):
+        return list(map(edited, value))
+    if isinstance(value, bool):
+        return not value
+    return value + "x" if isinstance(value, str) else 2 * (value or 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", IRRELEVANT)
+def test_rank_and_resume_name_each_fact_unless_it_is_irrelevant(program: Any, command: str) -> None:
+    unnamed = set()
+    Path("out/launch-2").mkdir()
+    for name in result_of(Path("made"))["facts"].keys() - {"interfaces"}:
+        part = result = result_of(Path("made")) | {"run_id": "other"}
+        source = SOURCES.get(name, name if name.startswith("config.") else "setup." + name.replace("machine.", "machines.0."))
+        *parents, key = source.split(".")
+        for parent in parents:
+            part = part[int(parent) if parent.isdigit() else parent]
+        part[key] = edited(part.get(key, ""))
+        Path("out/launch-2/result.json").write_text(json.dumps(result))
+        words = ("rank", "out") if command == "rank" else ("run", "c.yaml", *RULE, "--out", "out/launch-2", "--resume")
+        done = program.run(*words)
+        if done.returncode != 2 or "damaged" in done.stderr:
+            unnamed.add(name)
+    assert unnamed == IRRELEVANT[command]
