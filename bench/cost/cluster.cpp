@@ -132,6 +132,8 @@ CollectiveCosts published(const Cluster& cluster, int ranks) {
     if (const Measurement* measured = cluster.measurement(collective, ranks)) {
       return CollectiveCost{extrapolated_cost(measured->cost), std::nullopt, std::nullopt};
     }
+    if (const auto points = points_of_other_half(cluster, collective, ranks))
+      return CollectiveCost{extrapolated_cost(*points), std::nullopt, std::nullopt};
     const auto found = lines.find(ranks);
     if (found == lines.end()) return std::nullopt;
     return lower_envelope({found->second});

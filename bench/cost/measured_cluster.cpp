@@ -26,15 +26,23 @@ double whole_per_byte(Collective collective, int ranks) {
   return collective == Collective::kAllGather ? ranks : 1;
 }
 
+std::optional<Collective> other_half(Collective collective) {
+  if (collective == Collective::kAllGather) return Collective::kReduceScatter;
+  if (collective == Collective::kReduceScatter) return Collective::kAllGather;
+  return std::nullopt;
+}
+
 // A measurement inside one node says nothing about the network. The first criterion is therefore
 // whether both sides span several nodes. An all-to-all uses other paths than the rings and trees of
-// the other collectives, so it is their last resort.
+// the other collectives, so it is their last resort. The two halves of an all-reduce send the same
+// bytes through the same ring, so one is nearly as good as the other.
 const Measurement& nearest_measurement(const Cluster& cluster, Collective collective, int ranks) {
   const auto distance = [&](const Measurement& one) {
     return std::tuple((one.ranks > cluster.gpus_per_node) != (ranks > cluster.gpus_per_node),
-                      one.collective != collective, one.collective == Collective::kAllToAll,
+                      one.collective != collective && one.collective != other_half(collective),
+                      one.collective == Collective::kAllToAll,
                       std::max(one.ranks, ranks) / static_cast<double>(std::min(one.ranks, ranks)),
-                      -one.ranks);
+                      one.collective != collective, -one.ranks);
   };
   return *std::min_element(
       cluster.measurements.begin(), cluster.measurements.end(),
@@ -107,10 +115,29 @@ CostModel extrapolated_cost(MeasuredCost points) {
   return points;
 }
 
+std::optional<MeasuredCost> points_of_other_half(const Cluster& cluster, Collective collective,
+                                                 int ranks) {
+  const auto half = other_half(collective);
+  const Measurement* measured = half ? cluster.measurement(*half, ranks) : nullptr;
+  const auto& lines =
+      collective == Collective::kAllGather ? cluster.all_gather : cluster.reduce_scatter;
+  if (measured == nullptr || lines.contains(ranks)) return std::nullopt;
+  const double factor =
+      whole_per_byte(measured->collective, ranks) / whole_per_byte(collective, ranks);
+  MeasuredCost table;
+  for (const auto& [bytes, time] : measured->cost.points) {
+    const Bytes size = whole_bytes(factor * static_cast<double>(bytes));
+    if (table.points.empty() || size > table.points.back().first)
+      table.points.emplace_back(size, time);
+  }
+  return table;
+}
+
 bool is_scaled(const Cluster& cluster, Collective collective, int ranks, Bytes bytes) {
   if (cluster.measurements.empty() || ranks == 1 || bytes <= 0) return false;
   const Measurement* found = cluster.measurement(collective, ranks);
-  if (found == nullptr) return !cluster.published();
+  if (found == nullptr)
+    return !cluster.published() || points_of_other_half(cluster, collective, ranks).has_value();
   return bytes < found->cost.points.front().first || bytes > found->cost.points.back().first;
 }
 

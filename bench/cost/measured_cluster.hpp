@@ -22,6 +22,11 @@ using Formulas = std::function<CollectiveCosts(int ranks)>;
 /// the bandwidth stays that of the last point.
 [[nodiscard]] CostModel extrapolated_cost(MeasuredCost points);
 
+/// Returns the measured times of the all-gather as those of the reduce-scatter, or the reverse.
+/// Returns nothing without such a measurement on these ranks, or if `collective` has its own line.
+[[nodiscard]] std::optional<MeasuredCost> points_of_other_half(const Cluster& cluster,
+                                                               Collective collective, int ranks);
+
 /// Returns whether the cost of this message is extrapolated from the cluster's measurements, rather
 /// than inside a measured range or given by a published line.
 [[nodiscard]] bool is_scaled(const Cluster& cluster, Collective collective, int ranks, Bytes bytes);

@@ -128,5 +128,17 @@ TEST(MeasuredCluster, EveryErrorNamesItsPlace) {
          "5:22", "do not fill nodes");
 }
 
+TEST(MeasuredCluster, OneMeasuredHalfPricesTheOther) {
+  for (const std::string links : {kRingLinks, ""}) {
+    for (const char* half :
+         {"all_gather: [{ranks: 2, points: [[500, 1500], [4000, 5000]]}]\n",
+          "reduce_scatter: [{ranks: 2, points: [[1000, 1500], [8000, 5000]]}]\n"}) {
+      const CollectiveCosts costs = costs_of(cluster_with(links + kTwoRanks + half), 2);
+      EXPECT_DOUBLE_EQ(costs.all_gather.value().planning()(4000), 5000) << links << half;
+      EXPECT_DOUBLE_EQ(costs.reduce_scatter.value().planning()(8000), 5000) << links << half;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace mergewise
