@@ -57,6 +57,7 @@ ALLOWED = {
         *PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, VERDICT, SETTINGS, DIAGNOSE, ADVICE, SHARDING,
         PLAN_EXPORT,
     ],
+    f"{SIMULATOR}/terminal": ["bench/core", RESULT, VERDICT, ADVICE, SIMULATOR],
     "bench/recommend": [
         *PLANNING, "bench/stats", "bench/loaders", RESULT, SETTINGS, ADVICE, VERDICT, f"{RUN}/plan_cases.hpp",
     ],

@@ -23,7 +23,20 @@ workloads:
   - {model: bert_base, batch: 288, sequence_length: 128}
   - {model: gpt2, batch: 56, sequence_length: 512}
 
-strategies: [wfbp, single, ddp, tuned, mg_wfbp, mergecomp, optimal, robust, priority]
+strategies:
+  - wfbp
+  - single
+  - ddp
+  - tuned
+  - mg_wfbp
+  - mergecomp
+  - optimal
+  - robust
+  - priority
+  - deferred_gather
+  # These two gather their weights in 16 bits, as they usually do under mixed precision.
+  - megatron: {distributed_optimizer: true, bucket_size: tuned, param_dtype: bf16}
+  - fsdp: {unit_bytes: tuned, reshard_after_forward: false, prefetch: all, reduce_scatter_buffers: all, param_dtype: bf16}
 compressors: [none, int8, topk]
 strategies_by_compressor:
   int8: [wfbp, single, ddp, tuned, mg_wfbp, mergecomp, optimal, robust]

@@ -3,6 +3,7 @@
 #   mergewise run standard                        two local ranks over an emulated link
 #   srun -K -N4 mergewise run standard            several hosts over their real network
 #   mergewise run standard --device cuda          all GPUs, over NCCL
+#   mergewise simulate standard --gpu a100 --nodes 4 --gpus-per-node 2 --network-gbps 25    predicts it for a cluster
 name: standard
 description: Take it to rank the merging strategies of the papers and frameworks, on any CPUs or GPUs.
 
@@ -37,6 +38,9 @@ strategies:
   - fsdp: {unit_bytes: tuned, reshard_after_forward: false, prefetch: all, reduce_scatter_buffers: all}
   - priority
   - deferred_gather
+  # All entries above send only fp32. These two gather their weights in 16 bits, which needs mixed precision.
+  - megatron: {distributed_optimizer: true, bucket_size: tuned, param_dtype: bf16}
+  - fsdp: {unit_bytes: tuned, reshard_after_forward: false, prefetch: all, reduce_scatter_buffers: all, param_dtype: bf16}
 # The strategy tuned chooses its cap in that model too. The chosen plan is measured.
 search: model
 

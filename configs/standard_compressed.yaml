@@ -17,8 +17,17 @@ min_backward: 100ms
 min_latency: 500us
 
 compressors: [{topk: {density: 0.01}}, {dgc: {density: 0.01, vectors: sparse}}]
-# MG-WFBP gets its best minimum size of a bucket, and MergeComp adds buckets until one gains less than 5 %.
-strategies: [ddp, wfbp, single, tuned, {mg_wfbp: {min_elements: tuned}}, omgs, {mergecomp: {max_groups: 64}}, robust, priority]
+strategies:
+  - ddp
+  - wfbp
+  - single
+  - tuned
+  - mg_wfbp: {min_elements: tuned}    # Our extension gives it the best minimum size of a bucket.
+  - omgs
+  - mergecomp: {max_groups: 64}       # Our extension adds buckets until one gains less than 5 %.
+  - mergecomp                         # Its authors' code makes two buckets.
+  - robust
+  - priority
 # tuned and mergecomp try their candidate plans in the calibrated performance model. The chosen plan is measured.
 search: model
 

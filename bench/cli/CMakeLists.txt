@@ -27,6 +27,7 @@ mergewise_library(cli
     plan/plan_output.cpp
     python_commands.cpp
     options/job_flags.cpp options/job_options.cpp
+    options/config_with_flags.cpp options/strategy_selection.cpp
     options/rank_options.cpp
     options/ratio_option.cpp
     rank_command.cpp

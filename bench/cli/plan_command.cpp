@@ -149,10 +149,13 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   if (!arguments.compressor.empty()) config.compressors = named_compressor(arguments.compressor);
   config.own_compressors = false;
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
+  if (as_id(arguments.strategy) == Deepspeed().id() && !config.measured.step_ms &&
+      (arguments.export_for.empty() || exports_a_size(arguments.export_for)))
+    config.strategies = {{Deepspeed().id(), options}};  // It decides the gradients' type.
   Simulation simulation = load_simulation(config);
   simulation.advises = false;
   // The measured times are those of the present setting, whatever is planned.
-  simulation.strategies = {{as_id(arguments.strategy), options}};
+  simulation.strategies = {{make_strategy(arguments.strategy)->id(), options}};
   print_notes(simulation.notes);
   const Result result = simulate(simulation, 1);
   const CaseRecord& record = result.cases.front();

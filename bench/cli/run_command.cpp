@@ -74,9 +74,10 @@ void add_case_options(CLI::App& command, RunArguments& arguments) {
   add_compressor_option(command, arguments.compressors,
                         "Compressor to use instead of the config's (may be repeated)");
   command
-      .add_option("--strategy", arguments.strategies,
-                  "Strategies to use instead of the config's or of the main ones, or to add to a "
-                  "result.json")
+      .add_option(
+          "--strategy", arguments.strategies,
+          "Strategies to measure, with any options that the config gives them, or to add to a "
+          "result.json")
       ->delimiter(',');
   add_bucket_caps_option(command, arguments.caps,
                          "Measure DDP with each of these caps in MiB, as in 1,5,25, and with its "

@@ -6,6 +6,7 @@
 #include "bench/cli/options/link_option.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
+#include "bench/cli/options/strategy_selection.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/device_kind.hpp"
@@ -24,10 +25,8 @@
 namespace mergewise {
 namespace {
 
-std::vector<std::string> built_in_strategies(const RunArguments& arguments) {
-  std::vector<std::string> built_in = arguments.strategies;
-  for (const StrategyCommand& own : arguments.own.parsed()) std::erase(built_in, own.name);
-  return built_in;
+StrategySelection selection_of(const RunArguments& arguments) {
+  return {arguments.strategies, arguments.options, arguments.caps, arguments.own.parsed()};
 }
 
 RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
@@ -48,7 +47,7 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
                     "--bucket-cap-mb and a list of --ranks, or run its config",
                     file.string()));
   }
-  add_strategies(stored, strategies_named(built_in_strategies(arguments), vocabulary()),
+  add_strategies(stored, strategies_named(selection_of(arguments).built_in_names(), vocabulary()),
                  names_all(arguments.strategies));
   return {.config = stored.config,
           .notes = stored.notes,
@@ -124,8 +123,9 @@ RunSource from_flags(const RunArguments& arguments) {
                        arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
   config.name = name_with_models("", model_words(arguments));
   config.source = "mergewise run";
-  config.strategies = strategies_named(
-      {"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal", "robust", "priority"}, vocabulary());
+  config.strategies = strategies_named({"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal",
+                                        "robust", "priority", "deferred_gather"},
+                                       vocabulary());
   config.iterations.max = 40;
   config.budget_ns = parse_duration("15m");
   if (is_gpu(config.device) && config.compute.mode == "gemm")
@@ -136,23 +136,10 @@ RunSource from_flags(const RunArguments& arguments) {
 
 void choose_strategies(const RunArguments& arguments, RunSource& source) {
   RunConfig& config = source.config;
-  if ((!arguments.strategies.empty() || !arguments.caps.empty()) && !source.stored) {
-    std::vector<std::string> built_in = built_in_strategies(arguments);
-    if (built_in.empty()) built_in = {kDdpBaseline};  // A time means little without the baseline's.
-    config.strategies = strategies_named(built_in, vocabulary());
-    if (!arguments.caps.empty() &&
-        std::ranges::count(config.strategies, kDdpBaseline, &ChoiceConfig::id) == 0)
-      config.strategies.insert(config.strategies.begin(), {kDdpBaseline, {}});
-    config.strategies_by_compressor.clear();
-    source.named.all_strategies = names_all(arguments.strategies);
-  }
-  std::vector<std::vector<ChoiceConfig>*> lists{&config.strategies};
-  for (auto& [compressor, strategies] : config.strategies_by_compressor)
-    lists.push_back(&strategies);
-  for (std::vector<ChoiceConfig>* list : lists)
-    drop_replaced_strategies(*list, arguments.own.parsed());
-  use_options(lists, arguments.options);
-  add_bucket_caps(config.strategies, arguments.caps);
+  StrategySelection selection = selection_of(arguments);
+  if (source.stored) selection.names.clear();  // They were added to the result's.
+  if (selection.narrows()) source.named.all_strategies = names_all(selection.names);
+  select_strategies(selection, vocabulary(), config.strategies, config.strategies_by_compressor);
   std::ranges::move(notes_on_options(arguments.options), std::back_inserter(source.notes));
 }
 
@@ -174,7 +161,8 @@ RunSource source_of(const RunArguments& arguments) {
     source.takes_all_ranks = false;
   }
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
-  if (!arguments.compressors.empty()) config.compressors = parse_compressors(arguments.compressors);
+  if (!arguments.compressors.empty())
+    config.compressors = parse_compressors(arguments.compressors, config.compressors);
   if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
   if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
   check_case_count(config);

@@ -3,24 +3,22 @@
 // clusters. It starts no ranks.
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"
+#include "bench/cli/options/config_with_flags.hpp"
 #include "bench/cli/options/job_options.hpp"
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
-#include "bench/config/config_keys.hpp"
 #include "bench/diagnose/case_diagnosis.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
-#include "bench/loaders/vocabulary.hpp"
 #include "bench/plan_export/framework_rules.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/result_directory.hpp"
 #include "bench/simulator/advice/advice_files.hpp"
 #include "bench/simulator/simulation.hpp"
-#include "bench/simulator/simulation_summary.hpp"
+#include "bench/simulator/terminal/simulation_summary.hpp"
 #include "bench/verdict/case_rows.hpp"
 
 #include <CLI/CLI.hpp>
@@ -47,73 +45,17 @@ struct SimulateArguments {
   bool all = false;
 };
 
-// The flags for a model and for the strategies may stand beside a config. Those for the hardware
-// may not.
-JobFlags without_overrides(JobFlags flags) {
-  flags.strategies.clear();
-  flags.options.clear();
-  if (flags.models.empty()) return flags;
-  flags.models.clear();
-  flags.batches.clear();
-  flags.model = {.accumulation = flags.model.accumulation,
-                 .arithmetic = "",
-                 .accelerator = flags.model.accelerator,
-                 .grad_dtype = flags.model.grad_dtype};
-  return flags;
-}
-
-void use_named_models(const JobFlags& flags, SimulateConfig& config) {
-  if (flags.models.empty()) return;
-  if (config.uses_own_costs() && !config.link)
-    throw InputError(fmt::format(
-        "--model: {} has no clusters, and takes its costs from its profiles: leave one out",
-        config.source.string()));
-  print_notes(replace_models(config.workloads, workloads_of(flags), !flags.batches.empty()));
-  config.name = name_with_models(config.name, flags.models);
-}
-
 // The user's own setting of DDP stays the first one, and takes the place of the default.
 void use_bucket_caps(const SimulateArguments& arguments, SimulateConfig& config) {
   if (arguments.caps.empty()) return;
-  const bool states_ddp = arguments.config.empty() &&
-                          std::ranges::any_of(config.strategies, [](const ChoiceConfig& entry) {
-                            return entry.id == kDdpBaseline && !entry.options.values().empty();
-                          });
-  if (!arguments.config.empty()) {
-    config.strategies.clear();
-  } else if (arguments.flags.strategies.empty()) {
+  const bool states_ddp = std::ranges::any_of(config.strategies, [](const ChoiceConfig& entry) {
+    return entry.id == kDdpBaseline && !entry.options.values().empty();
+  });
+  if (arguments.flags.strategies.empty()) {
     std::erase_if(config.strategies,
                   [](const ChoiceConfig& entry) { return entry.options.values().empty(); });
   }
   add_bucket_caps(config.strategies, arguments.caps, !states_ddp);
-  check_case_count(config);
-}
-
-SimulateConfig chosen_config(const SimulateArguments& arguments) {
-  check_file_or_flags(
-      "CONFIG", arguments.config,
-      arguments.config.empty() ? arguments.flags : without_overrides(arguments.flags));
-  JobFlags flags = arguments.flags;
-  for (const StrategyCommand& own : arguments.own.parsed()) {
-    if (std::erase(flags.strategies, own.name) > 0 && flags.strategies.empty())
-      flags.strategies = {kDdpBaseline};
-  }
-  if (arguments.config.empty()) {
-    SimulateConfig config = config_of(flags);
-    config.workloads = with_ratios(config.workloads, arguments.ratios, !flags.batches.empty());
-    return config;
-  }
-  const FoundConfig found = find_config(arguments.config);
-  print_notes(found.notes);
-  SimulateConfig config = load_simulate_config(found.file, simulation_vocabulary());
-  print_notes(ignored_key_notes(ConfigReader::kSimulate, *config.root));
-  use_ratios_in_config(config.workloads, arguments.ratios, *config.root);
-  use_named_models(arguments.flags, config);
-  if (!flags.strategies.empty())
-    config.strategies = strategies_named(flags.strategies, simulation_vocabulary());
-  use_options({&config.strategies}, arguments.flags.options);
-  check_case_count(config);
-  return config;
 }
 
 // Returns whether --option did more than to state one setting of DDP or FSDP.
@@ -126,7 +68,7 @@ bool varies_strategies(const std::vector<ChoiceConfig>& all) {
 
 // An option of a framework's rule does not say that the user runs that framework.
 void note_unstated_rule(const SimulateArguments& arguments, const SimulateConfig& config) {
-  if (!arguments.config.empty() || !arguments.flags.strategies.empty()) return;
+  if (!arguments.flags.strategies.empty()) return;
   for (const ChoiceConfig& entry : config.strategies) {
     if (framework_rule(entry.id) == nullptr || entry.options.values().empty()) continue;
     return print_notes({fmt::format(
@@ -134,14 +76,37 @@ void note_unstated_rule(const SimulateArguments& arguments, const SimulateConfig
   }
 }
 
-ExitCode run_simulation(const SimulateArguments& arguments) {
-  SimulateConfig config = chosen_config(arguments);
-  print_notes(notes_on_options(arguments.flags.options));
+SimulateConfig chosen_config(const SimulateArguments& arguments) {
+  JobFlags flags = arguments.flags;
+  const StrategySelection selection{flags.strategies, flags.options, arguments.caps,
+                                    arguments.own.parsed()};
+  if (!arguments.config.empty())
+    return config_with_flags(arguments.config, flags, selection, arguments.ratios);
+  check_file_or_flags("CONFIG", arguments.config, flags);
+  flags.strategies = selection.built_in_names();
+  if (flags.strategies.empty() && !selection.names.empty()) flags.strategies = {kDdpBaseline};
+  SimulateConfig config = config_of(flags);
+  config.workloads = with_ratios(config.workloads, arguments.ratios, !flags.batches.empty());
   note_unstated_rule(arguments, config);
   use_bucket_caps(arguments, config);
-  drop_replaced_strategies(config.strategies, arguments.own.parsed());
+  drop_replaced_strategies(config.strategies, selection.commands);
+  return config;
+}
+
+// Returns whether the tables of all strategies are printed. A cluster's ranking sums them up.
+bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& config) {
+  if (arguments.all || config.ranks_clusters) return arguments.all;
+  return !arguments.own.commands.empty() || !arguments.config.empty() ||
+         !arguments.flags.strategies.empty() || !arguments.ratios.empty() ||
+         !arguments.caps.empty() || varies_strategies(config.strategies);
+}
+
+ExitCode run_simulation(const SimulateArguments& arguments) {
+  SimulateConfig config = chosen_config(arguments);
+  check_case_count(config);
+  print_notes(notes_on_options(arguments.flags.options));
   if (!arguments.compressors.empty()) {
-    config.compressors = parse_compressors(arguments.compressors);
+    config.compressors = parse_compressors(arguments.compressors, config.compressors);
     config.own_compressors = false;
   }
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
@@ -166,11 +131,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   } else if (is_row_format(arguments.format)) {
     fmt::print("{}", case_rows(result.cases, result.verdict, arguments.format));
   } else {
-    const bool all = arguments.all || !simulation.commands.empty() || !arguments.config.empty() ||
-                     !arguments.flags.strategies.empty() || !arguments.ratios.empty() ||
-                     !arguments.caps.empty() || varies_strategies(config.strategies);
     *result.advice = with_plan_paths(std::move(*result.advice), directory.file("result"));
-    fmt::print("{}{}", simulation_text(result, all), advice_files);
+    fmt::print("{}{}", simulation_text(result, prints_tables(arguments, config)), advice_files);
     if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
     if (directory.saved())
       fmt::print("Result: {} (simulated)\n", directory.file("result").string());
@@ -205,10 +167,11 @@ void add_simulate_command(CLI::App& app, Action& action) {
       "-o,--out,--output", arguments->out,
       "Directory for result.json and report.html (default: out/<name of the config>)");
   add_compressor_option(*command, arguments->compressors,
-                        "Compressors to use instead of the config's, and to limit the advice to (a "
+                        "Compressors to use, with any options that the config gives them, and to "
+                        "limit the advice to (a "
                         "list, or repeated)");
   command->add_flag("--all", arguments->all,
-                    "Also print the table of all strategies, as CONFIG and --strategy do");
+                    "Print the advice and every job's table of strategies");
   add_bucket_caps_option(*command, arguments->caps,
                          "Predict DDP with each of these caps in MiB, as in 1,5,25, and with your "
                          "present setting; other strategies only if --strategy names them");
@@ -219,8 +182,9 @@ void add_simulate_command(CLI::App& app, Action& action) {
   add_case_format_option(*command, arguments->format);
   add_job_options(*command, arguments->flags);
   command->footer(
-      "The flags for the job replace CONFIG, but --model, --strategy and --option change only "
-      "those.\n--model, --batch, --cluster, --ranks, --nodes, --network-gbps "
+      "Beside CONFIG, the flags for the hardware rank its strategies on that cluster.\nThe other "
+      "flags select from it, or override single values.\n--model, --batch, --cluster, --ranks, "
+      "--nodes, --network-gbps "
       "and\n--network-latency-us take lists.");
   const std::string heading = "Your present setting";
   command

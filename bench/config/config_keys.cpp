@@ -105,8 +105,10 @@ void check_config_keys(ConfigReader reader, const Node& root) {
   }
 }
 
-std::vector<std::string> ignored_key_notes(ConfigReader reader, const Node& root) {
+std::vector<std::string> ignored_key_notes(ConfigReader reader, const Node& root,
+                                           const std::vector<std::string>& also_read) {
   Keys ignored = keys_only_for(other_than(reader), root);
+  for (const std::string& key : also_read) std::erase(ignored, key);
   if (reader == ConfigReader::kSimulate && simulates_link(root))
     std::erase_if(ignored,
                   [](const std::string& key) { return key == "link" || key == "compute"; });

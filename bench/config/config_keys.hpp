@@ -24,7 +24,9 @@ enum class ConfigReader { kRun, kSimulate };
 void check_config_keys(ConfigReader reader, const Node& root);
 
 /// Returns one note that names the keys which this command ignores, or no note if there are none.
-[[nodiscard]] std::vector<std::string> ignored_key_notes(ConfigReader reader, const Node& root);
+/// `also_read` has the keys of the other command that the caller has read itself.
+[[nodiscard]] std::vector<std::string> ignored_key_notes(
+    ConfigReader reader, const Node& root, const std::vector<std::string>& also_read = {});
 
 /// Returns whether `simulate` takes its costs from the config's emulated `link`. It does if there
 /// is no cluster, and some workload is no profile.

@@ -321,11 +321,13 @@ std::vector<WorkloadConfig> read_workloads(const Node& node, const std::filesyst
   return workloads;
 }
 
-void use_batch_of_ratio(WorkloadConfig& workload) {
+void use_batch_of_ratio(WorkloadConfig& workload) { use_batch(workload, kBatchOfRatio); }
+
+void use_batch(WorkloadConfig& workload, std::int64_t batch) {
   if (workload.model.empty()) return;
   const auto shapes = names_a_file(workload.model) ? shapes_file(workload.model) : std::nullopt;
   const auto fixed = shapes ? shapes->root.find("fixed_batch") : std::nullopt;
-  if (!fixed || !fixed->as_bool()) workload.batch = kBatchOfRatio;
+  if (!fixed || !fixed->as_bool()) workload.batch = batch;
 }
 
 std::size_t entry_of_workload(const Node& workloads, std::size_t index) {

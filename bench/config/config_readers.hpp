@@ -73,8 +73,14 @@ auto read_distinct(const Node& node, std::string_view what, const Read& read) {
 /// this index.
 [[nodiscard]] std::size_t entry_of_workload(const Node& workloads, std::size_t index);
 
-/// Gives a model the batch of a job that has a ratio and names no batch, unless its recorded shapes
-/// hold for one batch only.
+/// Reads that key of the config `root`, if it has it. It may name only these `compressors`.
+[[nodiscard]] std::map<std::string, std::vector<ChoiceConfig>> read_strategies_by_compressor(
+    const Node& root, const std::filesystem::path& directory, const ConfigVocabulary& vocabulary,
+    const std::vector<ChoiceConfig>& compressors);
+
+/// Gives a model this batch, unless it has its own times, or shapes that hold for one batch only.
+void use_batch(WorkloadConfig& workload, std::int64_t batch);
+/// Does the same with the batch of a job that has a ratio and names no batch.
 void use_batch_of_ratio(WorkloadConfig& workload);
 
 /// Returns the absolute path of a file that must exist. A relative path starts at `directory`,

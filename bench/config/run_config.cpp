@@ -138,21 +138,25 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   }
 }
 
-void read_pairs(const Node& node, const std::filesystem::path& directory,
-                const ConfigVocabulary& vocabulary, RunConfig& config) {
+}  // namespace
+
+std::map<std::string, std::vector<ChoiceConfig>> detail::read_strategies_by_compressor(
+    const Node& root, const std::filesystem::path& directory, const ConfigVocabulary& vocabulary,
+    const std::vector<ChoiceConfig>& compressors) {
+  std::map<std::string, std::vector<ChoiceConfig>> lists;
+  const auto node = root.find("strategies_by_compressor");
+  if (!node) return lists;
   std::vector<std::string> ids;
   for (const auto& [id, specs] : vocabulary.compressors) ids.push_back(id);
-  for (const auto& [key, value] : node.as_map()) {
+  for (const auto& [key, value] : node->as_map()) {
     const std::string id = one_of(key, "compressor", ids);
-    if (std::ranges::count(config.compressors, id, &ChoiceConfig::id) == 0)
+    if (std::ranges::count(compressors, id, &ChoiceConfig::id) == 0)
       key.fail(fmt::format("'{}' is not in `compressors`: add it there, or leave it out here", id));
-    if (config.strategies_by_compressor.contains(id))
-      key.fail(fmt::format("'{}' is given twice; keep one of them", id));
-    config.strategies_by_compressor[id] = detail::read_strategies(value, directory, vocabulary);
+    if (lists.contains(id)) key.fail(fmt::format("'{}' is given twice; keep one of them", id));
+    lists[id] = read_strategies(value, directory, vocabulary);
   }
+  return lists;
 }
-
-}  // namespace
 
 void check_case_count(const RunConfig& config) {
   std::size_t pairs = 0;
@@ -266,8 +270,8 @@ RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
   if (auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }
-  if (auto node = root.find("strategies_by_compressor"))
-    read_pairs(*node, directory, vocabulary, config);
+  config.strategies_by_compressor =
+      detail::read_strategies_by_compressor(root, directory, vocabulary, config.compressors);
   if (auto node = root.find("ranks"); node && !detail::is_all(*node))
     config.ranks = detail::read_ranks(*node);
   read_settings(root, directory, vocabulary, config);

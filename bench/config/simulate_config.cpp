@@ -144,16 +144,9 @@ void read_replay(const Node& root, const std::filesystem::path& directory,
   if (node && !config.compressor_costs) config.compressor_costs = node->find("compressor_costs");
 }
 
-}  // namespace
-
-SimulateConfig load_simulate_config(const std::filesystem::path& file,
-                                    const ConfigVocabulary& vocabulary) {
-  return simulate_config_from(parse_file(file, kConfigLimits), file, vocabulary);
-}
-
-SimulateConfig simulate_config_from(const Node& root, const std::filesystem::path& source,
-                                    const ConfigVocabulary& vocabulary) {
-  check_config_keys(ConfigReader::kSimulate, root);
+// Reads all keys but those of the hardware.
+SimulateConfig read_jobs(const Node& root, const std::filesystem::path& source,
+                         const ConfigVocabulary& vocabulary) {
   const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
   SimulateConfig config;
   config.source = source;
@@ -167,8 +160,6 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   read_accelerators(root, directory, vocabulary, config);
   read_costs(root, vocabulary, config);
   config.ratio_rule = detail::read_ratio_rule(root);
-  if (simulates_link(root)) read_replay(root, directory, vocabulary, config);
-  read_clusters_and_ranks(root, directory, vocabulary, config);
   if (const auto node = root.find("grad_dtype")) {
     config.grad_dtype = one_of(*node, "grad_dtype", {"fp32", "fp16", "bf16"});
   }
@@ -182,6 +173,42 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
     if (one_of(*node, "parallelism", {"ddp", "fsdp"}) == "fsdp")
       config.parallelism = DataParallelism::kFsdp;
   }
+  return config;
+}
+
+}  // namespace
+
+SimulateConfig config_without_hardware(const Node& root, const std::filesystem::path& source,
+                                       const ConfigVocabulary& vocabulary) {
+  const bool also_runs = root.is_map() && !keys_only_for(ConfigReader::kRun, root).empty();
+  check_config_keys(also_runs ? ConfigReader::kRun : ConfigReader::kSimulate, root);
+  SimulateConfig config = read_jobs(root, source, vocabulary);
+  config.ratio_rule = {.of_compressed = config.ratio_rule.of_compressed};
+  // The compressors cost what they would in a run on GPUs.
+  const auto compute = root.find(root.find("compute_on_gpus") ? "compute_on_gpus" : "compute");
+  if (compute && !config.compressor_costs)
+    config.compressor_costs = compute->find("compressor_costs");
+  return config;
+}
+
+void use_strategies_by_compressor(SimulateConfig& config, const ConfigVocabulary& vocabulary) {
+  config.strategies_by_compressor = detail::read_strategies_by_compressor(
+      config.root.value(), std::filesystem::absolute(config.source).parent_path(), vocabulary,
+      config.compressors);
+}
+
+SimulateConfig load_simulate_config(const std::filesystem::path& file,
+                                    const ConfigVocabulary& vocabulary) {
+  return simulate_config_from(parse_file(file, kConfigLimits), file, vocabulary);
+}
+
+SimulateConfig simulate_config_from(const Node& root, const std::filesystem::path& source,
+                                    const ConfigVocabulary& vocabulary) {
+  check_config_keys(ConfigReader::kSimulate, root);
+  const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
+  SimulateConfig config = read_jobs(root, source, vocabulary);
+  if (simulates_link(root)) read_replay(root, directory, vocabulary, config);
+  read_clusters_and_ranks(root, directory, vocabulary, config);
   return detail::with_location(root.at("workloads"), "", [&] {
     check_case_count(config);
     return config;
@@ -216,6 +243,10 @@ nlohmann::json to_json(const SimulateConfig& config) {
   if (count_models(config) > 0 || !config.accelerator_names.empty()) {
     object["accelerators"] = config.accelerators;
   }
+  for (const auto& [id, strategies] : config.strategies_by_compressor) {
+    if (std::ranges::count(config.compressors, id, &ChoiceConfig::id) > 0)
+      object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
+  }
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
   if (config.link) object["link"] = detail::link_json(*config.link);
   if (!config.uses_own_costs() || config.link) object["ranks"] = config.ranks;
@@ -240,11 +271,14 @@ void check_case_count(const SimulateConfig& config) {
   // A model is a workload on each accelerator. Each list is far below 2^20 long, as the file is.
   const std::size_t workloads =
       config.workloads.size() + count_models(config) * (config.accelerators.size() - 1);
+  std::size_t strategies = config.strategies.size();
+  for (const auto& [id, own] : config.strategies_by_compressor)
+    strategies = std::max(strategies, own.size());
   const double cases =
       static_cast<double>(workloads) * at_least_one(config.clusters.size()) *
       at_least_one(config.bandwidths_gbps.size()) * at_least_one(config.latencies_us.size()) *
       at_least_one(config.ranks.size()) * static_cast<double>(config.compressors.size()) *
-      static_cast<double>(config.strategies.size());
+      static_cast<double>(strategies);
   if (cases > kMaxSimulatedCases) {
     throw InputError(
         fmt::format("workloads x accelerators x clusters x bandwidths x ranks x compressors "

@@ -110,6 +110,11 @@ struct SimulateConfig {
   /// The emulated link of a run config without clusters. It gives its costs, for each of `ranks`,
   /// to the workloads that have none, so that the simulation predicts the replay.
   std::optional<RunConfig::Link> link{};
+  /// By a compressor's id, the strategies that it has instead of `strategies`. It is empty until
+  /// use_strategies_by_compressor() is called.
+  std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
+  /// Whether the strategies are ranked on each cluster, with and without the slowdown of compute.
+  bool ranks_clusters = false;
 
   /// Returns whether there is no cluster, so that the costs are the profiles' own or the link's.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }
@@ -134,6 +139,15 @@ void check_case_count(const SimulateConfig& config);
 [[nodiscard]] SimulateConfig simulate_config_from(const Node& root,
                                                   const std::filesystem::path& source,
                                                   const ConfigVocabulary& vocabulary);
+
+/// Reads a config of either command, for hardware that the caller adds. It leaves out the file's
+/// link, clusters, ranks and measured times, and slows no link. Throws like load_simulate_config().
+[[nodiscard]] SimulateConfig config_without_hardware(const Node& root,
+                                                     const std::filesystem::path& source,
+                                                     const ConfigVocabulary& vocabulary);
+/// Reads the key `strategies_by_compressor` from `config.root`, which must be set. Throws
+/// InputError with the location.
+void use_strategies_by_compressor(SimulateConfig& config, const ConfigVocabulary& vocabulary);
 
 /// Serializes a config in the form of a config file. The cost models are left out, so the caller
 /// that parses them must add them.

@@ -29,6 +29,20 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
   return row.back();
 }
 
+// Returns what a published name and its id have in common, as "ResNet-50" and "resnet50" do.
+std::string plain_name(std::string_view word) {
+  const std::string id = as_id(word);
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  std::string plain;
+  for (std::size_t i = 0; i < id.size(); ++i) {
+    const bool is_separator = i > 0 && i + 1 < id.size() && (id[i] == '_' || id[i] == ' ');
+    // Llama 3 with 8 billion parameters is no Llama with 38 billion.
+    if (!is_separator || (is_digit(id[i - 1]) && is_digit(id[i + 1]))) plain += id[i];
+  }
+  if (plain == "omgssgd") return "omgs";
+  return plain == "fsdp2" ? "fsdp" : plain;
+}
+
 }  // namespace
 
 std::string join(std::span<const std::string> words, std::string_view separator) {
@@ -131,7 +145,9 @@ std::string spelled_as(std::string_view word, std::span<const std::string> choic
   for (const std::string& choice : choices) {
     if (as_id(choice) == id) return choice;
   }
-  return std::string(word);
+  const std::string plain = plain_name(word);
+  if (std::ranges::count(choices, plain, plain_name) != 1) return std::string(word);
+  return *std::ranges::find(choices, plain, plain_name);
 }
 
 std::string nearest(std::string_view word, std::span<const std::string> choices) {

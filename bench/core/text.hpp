@@ -45,8 +45,8 @@ namespace mergewise {
 /// Normalizes a word to the spelling of ids: lower case, with '_' for '-'.
 [[nodiscard]] std::string as_id(std::string_view word);
 
-/// Returns the choice that equals `word` when both are normalized by as_id(), or else `word`
-/// itself.
+/// Returns the choice that equals `word` when both are normalized by as_id(), or else the only one
+/// that `word` is the published name of, such as "ResNet-50" or "OMGS-SGD", or else `word` itself.
 [[nodiscard]] std::string spelled_as(std::string_view word, std::span<const std::string> choices);
 
 /// Returns the choice nearest to `word` by edit distance, or "" if none is near enough for a typo.

@@ -37,6 +37,12 @@ struct LineFit {
 /// CostModel. Of more than 64 points, it uses 64 that are evenly spaced.
 [[nodiscard]] LinearCost fit_robust_line(const MeasuredCost& table);
 
+/// Returns the part of a table that a line for messages from `smallest` to `largest` bytes should
+/// follow: the points that enclose these sizes, and at least five if the table has as many. It
+/// starts at 2 KiB at the earliest, since the many points below that only repeat the latency.
+[[nodiscard]] MeasuredCost points_for_sizes(const MeasuredCost& table, Bytes smallest,
+                                            Bytes largest);
+
 /// A piecewise linear fit. Between two segments, the cost is interpolated from the end of one to
 /// the start of the next, so a jump stays as steep as the measurements show it.
 struct SegmentedFit {

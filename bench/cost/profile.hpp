@@ -153,6 +153,8 @@ struct Profile {
       false;  ///< Whether each block repeats its forward pass in the backward pass.
   /// Whether some trainable parameters get no gradient, so that DDP needs this argument.
   bool find_unused_parameters = false;
+  /// What every collective takes beyond its cost, because it queues behind this model's kernels.
+  Nanoseconds queueing_ns = 0;
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

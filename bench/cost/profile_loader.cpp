@@ -309,6 +309,7 @@ std::map<int, MeshCosts> read_meshes(const Node& list) {
 void read_overlap_costs(const Node& root, Profile& profile) {
   if (const auto node = root.find("slowdown")) profile.slowdown = node->as_number(0, kMaxSlowdown);
   if (const auto node = root.find("measured_on_cpu")) profile.measured_on_cpu = node->as_bool();
+  if (const auto node = root.find("queueing_ns")) profile.queueing_ns = cost_number(*node);
   if (const auto node = root.find("bucket_latency_ns"))
     profile.bucket_latency_ns = cost_number(*node);
   if (const auto node = root.find("slowdown_ns_per_byte"))
@@ -353,6 +354,7 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "includes_slowdown",
                            "checkpointing",
                            "bucket_latency_ns",
+                           "queueing_ns",
                            "slowdown_ns_per_byte",
                            "slowdown_ns_per_sharded_byte",
                            "optimizer_ns",

@@ -30,6 +30,22 @@ double absolute_deviation(const LinearCost& line, const MeasuredPoints& points) 
 
 }  // namespace
 
+MeasuredCost points_for_sizes(const MeasuredCost& table, Bytes smallest, Bytes largest) {
+  constexpr Bytes kSmallestFitted = 2048;
+  // With fewer points, a single wrong one can decide the line.
+  constexpr std::ptrdiff_t kLeastPoints = 5;
+  const MeasuredPoints& points = table.points;
+  const auto size = &MeasuredPoints::value_type::first;
+  auto end = std::ranges::lower_bound(points, largest, {}, size);
+  if (end != points.end()) ++end;
+  auto begin =
+      std::ranges::upper_bound(points.begin(), end, std::max(smallest, kSmallestFitted), {}, size);
+  if (begin != points.begin()) --begin;
+  while (end - begin < kLeastPoints && begin != points.begin()) --begin;
+  while (end - begin < kLeastPoints && end != points.end()) ++end;
+  return {MeasuredPoints(begin, end)};
+}
+
 LinearCost fit_robust_line(const MeasuredCost& table) {
   const MeasuredPoints points = evenly_spaced(table.points);
   LinearCost best;

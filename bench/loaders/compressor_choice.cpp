@@ -18,6 +18,17 @@ ChoiceConfig completed(const ChoiceConfig& compressor) {
   return {compressor.id, resolve(compressor_options(compressor.id), compressor.options)};
 }
 
+// Returns the listed entries of the compressor with its given options, or else the compressor.
+std::vector<ChoiceConfig> overridden_entries(const ChoiceConfig& given,
+                                             std::vector<ChoiceConfig> listed) {
+  std::erase_if(listed, [&](const ChoiceConfig& entry) { return entry.id != given.id; });
+  for (ChoiceConfig& entry : listed) {
+    for (const auto& [name, value] : given.options.values()) entry.options.set(name, value);
+    check_compressor(entry);
+  }
+  return listed.empty() ? std::vector{given} : listed;
+}
+
 }  // namespace
 
 const std::vector<CompressorEntry>& compressors() {
@@ -79,18 +90,21 @@ ChoiceConfig parse_compressor(const std::string& text) {
   return compressor;
 }
 
-std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& texts) {
+std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& texts,
+                                            const std::vector<ChoiceConfig>& listed) {
   std::vector<ChoiceConfig> parsed;
-  std::vector<ChoiceConfig> complete;
+  std::vector<ChoiceConfig> typed;
   const auto add = [&](const std::string& text) {
-    ChoiceConfig compressor = parse_compressor(text);
-    ChoiceConfig full = completed(compressor);
-    if (std::find(complete.begin(), complete.end(), full) != complete.end()) {
+    const ChoiceConfig given = parse_compressor(text);
+    const std::size_t before = parsed.size();
+    for (const ChoiceConfig& entry : overridden_entries(given, listed)) {
+      if (std::ranges::count(parsed, completed(entry), completed) == 0) parsed.push_back(entry);
+    }
+    if (parsed.size() == before && std::ranges::count(typed, completed(given)) > 0) {
       throw InputError(
           fmt::format("--compressor {}: this compressor is given twice; keep one of them", text));
     }
-    parsed.push_back(std::move(compressor));
-    complete.push_back(std::move(full));
+    typed.push_back(completed(given));
   };
   for (const std::string& text : texts) {
     if (as_id(text) != "all") {

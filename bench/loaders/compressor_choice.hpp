@@ -37,9 +37,11 @@ void check_compressor(const ChoiceConfig& compressor);
 
 /// Parses and validates `ID[,OPTION=VALUE...]`, the syntax of `--compressor` in all commands.
 [[nodiscard]] ChoiceConfig parse_compressor(const std::string& text);
-/// Parses each text, and expands "all" to every compressor except "none". Throws InputError for a
-/// duplicate, even if its options are spelled differently.
-[[nodiscard]] std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& texts);
+/// Parses each text, and expands "all" to every compressor except "none". A compressor that a
+/// config has `listed` keeps all those entries, and the text overrides single options. Throws
+/// InputError for a duplicate, even if its options are spelled differently.
+[[nodiscard]] std::vector<ChoiceConfig> parse_compressors(
+    const std::vector<std::string>& texts, const std::vector<ChoiceConfig>& listed = {});
 /// Returns whether one of the texts is "all".
 [[nodiscard]] bool names_all(const std::vector<std::string>& texts);
 

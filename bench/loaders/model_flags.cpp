@@ -74,7 +74,8 @@ std::vector<ChoiceConfig> strategies_named(const std::vector<std::string>& ids,
   std::vector<std::string> known;
   for (const auto& [id, options] : vocabulary.strategies) known.push_back(id);
   const auto times_named = [&](const std::string& id) {
-    return std::ranges::count(ids, as_id(id), as_id);
+    const auto spelled = [&](const std::string& word) { return spelled_as(as_id(word), known); };
+    return std::ranges::count(ids, spelled(id), spelled);
   };
   std::vector<ChoiceConfig> strategies;
   for (const std::string& id : ids) {

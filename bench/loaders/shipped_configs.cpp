@@ -48,7 +48,7 @@ FoundConfig find_config(const std::string& name) {
   if (shipped) return {configs_directory() / (id + ".yaml"), {}};
   if (std::filesystem::exists(name, ignored))
     return {name, {}};  // Its reader says that it is a directory.
-  if (std::ranges::count(model_ids(), as_id(name)) > 0)
+  if (std::ranges::count(model_ids(), spelled_as(name, model_ids())) > 0)
     throw InputError(fmt::format("'{0}' is a model, expected a config: write --model {0}", name));
   throw InputError(fmt::format("{}: cannot open the file, which does not exist; {}", name,
                                unknown_name("built-in config", id, ids)));

@@ -58,11 +58,18 @@ std::string how_it_ended(const ChildResult& child, Nanoseconds timeout_ns) {
   return fmt::format("could not be started ({})", std::strerror(child.code));
 }
 
-// Returns a line that approximates the cost. A cost that is the best of several lines is first
-// sampled at the sizes that buckets can have.
-LinearCost line_through(const CostModel& cost, Bytes largest) {
+// Returns a line that approximates the cost. A table is cut to the sizes that the job's messages
+// can have, and a cost that is the best of several lines is first sampled.
+LinearCost line_through(const CostModel& cost, Collective collective, const TimeModel& model) {
+  const Bytes largest = model.bytes(0, model.tensor_count());
+  const WireFormat& wire = model.wire();
+  const auto message = [&](Bytes dense) {
+    return collective == model.collective() ? wire.wire_bytes(dense, 1) / wire.messages() : dense;
+  };
   if (const LinearCost* line = cost.linear()) return *line;
-  if (const MeasuredCost* table = cost.measured()) return fit_robust_line(*table);
+  if (const MeasuredCost* table = cost.measured())
+    return fit_robust_line(
+        points_for_sizes(*table, message(model.smallest_bucket()), message(largest)));
   MeasuredCost samples;
   for (Bytes bytes = 1024; bytes < 2 * std::max<Bytes>(largest, 2048); bytes *= 2)
     samples.points.emplace_back(bytes, cost(bytes));
@@ -73,11 +80,11 @@ LinearCost line_through(const CostModel& cost, Bytes largest) {
 // understand every form of cost model.
 nlohmann::json with_fitted_lines(const Profile& profile) {
   nlohmann::json document = to_json(profile);
-  const Bytes total = TimeModel(profile).bytes(0, profile.tensors.size());
+  const TimeModel model(profile);
   const auto add = [&](Collective collective, const std::optional<CollectiveCost>& cost) {
     if (!cost) return;
-    const LinearCost line = line_through(cost->planning(), total);
-    document[name_of(collective)]["fit"] = {{"a_ns", line.a_ns},
+    const LinearCost line = line_through(cost->planning(), collective, model);
+    document[name_of(collective)]["fit"] = {{"a_ns", line.a_ns + profile.queueing_ns},
                                             {"b_ns_per_byte", line.b_ns_per_byte}};
   };
   add(Collective::kAllReduce, profile.all_reduce);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reproduces the throughputs that ddl-benchmarks published for V100s. It predicts MG-WFBP from the
-// throughputs with a single bucket and with a bucket per tensor.
+// Reproduces the throughputs that ddl-benchmarks published for RTX 2080 Ti cards. It predicts
+// MG-WFBP from the throughputs with a single bucket and with a bucket per tensor.
 #include "bench/core/text.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/loaders/workload_profile.hpp"
@@ -16,7 +16,7 @@
 namespace mergewise {
 namespace {
 
-constexpr const char* kV100Part = "published throughputs on V100s";
+constexpr const char* kThroughputsPart = "published throughputs on RTX 2080 Ti cards";
 
 /// Returns the table's file within the reference directory, or adds how to get it to `not_run`.
 std::optional<std::string> find_ddl_benchmarks(const PaperInputs& inputs, Reproduction& paper) {
@@ -32,7 +32,7 @@ std::optional<std::string> find_ddl_benchmarks(const PaperInputs& inputs, Reprod
   paper.not_run.push_back(
       fmt::format("{}: {}: run `git clone https://github.com/HKBU-HPML/ddl-benchmarks` and then "
                   "`mergewise reproduce ddl_benchmarks --reference ddl-benchmarks`",
-                  kV100Part, reason));
+                  kThroughputsPart, reason));
   return std::nullopt;
 }
 
@@ -83,7 +83,7 @@ Reproduction reproduce_ddl_benchmarks(const PaperInputs& inputs) {
   Reproduction paper = config.begin();
   const auto file = find_ddl_benchmarks(inputs, paper);
   if (!file) return paper;
-  const auto table = find_published_rates(inputs, *file, kV100Part, paper);
+  const auto table = find_published_rates(inputs, *file, kThroughputsPart, paper);
   if (!table) return paper;
   const AuthorsCosts costs = authors_costs(config.root().at("authors_costs"), inputs.clusters);
   const std::int64_t min_elements = config.root().at("min_elements").as_integer(0);
@@ -104,7 +104,7 @@ Reproduction reproduce_ddl_benchmarks(const PaperInputs& inputs) {
     predictions.push_back(
         predict_rate(published, shares.of(*id, published.batch), authors, min_elements));
   }
-  paper.tables = tables_of(predictions, "V100, 4 per node");
+  paper.tables = tables_of(predictions, "RTX 2080 Ti, 4 per node");
   auto& notes = paper.tables.back().notes;
   notes.push_back(fmt::format("The published throughputs are from {}.", *file));
   if (!table->other_methods.empty()) {

@@ -5,6 +5,7 @@
 #include "bench/plan/time_model.hpp"
 
 #include <algorithm>
+#include <functional>
 
 namespace mergewise {
 namespace {
@@ -26,6 +27,14 @@ CostModel raised_cost(const CostModel& cost, double factor, Nanoseconds added_ns
 
 }  // namespace
 
+Bytes TimeModel::smallest_bucket() const {
+  Bytes smallest = bytes(0, tensor_count());
+  for (const Bytes own : bytes_) {
+    if (own > 0) smallest = std::min(smallest, own);
+  }
+  return smallest;
+}
+
 std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
   const auto is_table = [](const std::optional<CostModel>& cost) {
     return cost && cost->measured() != nullptr;
@@ -35,10 +44,21 @@ std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
                                 : is_table(transfer_) || is_table(gather_);
   if (!measured) return std::nullopt;
   TimeModel fitted = *this;
-  for (CostModel* cost :
-       {fitted.rounds_ ? &*fitted.rounds_ : &fitted.transfer_, &fitted.reduce_, &fitted.gather_}) {
-    if (const MeasuredCost* table = cost->measured()) *cost = fit_robust_line(*table);
+  // `argument` turns a bucket's uncompressed bytes into those that the cost is a function of.
+  const auto fit = [&](CostModel& cost, const auto& argument) {
+    if (const MeasuredCost* table = cost.measured()) {
+      cost = fit_robust_line(points_for_sizes(*table, argument(smallest_bucket()),
+                                              argument(bytes(0, tensor_count()))));
+    }
+  };
+  const auto message = [&](Bytes dense) { return wire_.wire_bytes(dense, 1) / wire_.messages(); };
+  if (fitted.rounds_) {
+    fit(*fitted.rounds_, std::identity());
+  } else {
+    fit(fitted.transfer_, message);
   }
+  fit(fitted.reduce_, std::identity());
+  fit(fitted.gather_, [&](Bytes dense) { return message(dense) / ranks_.value_or(1); });
   return fitted;
 }
 
@@ -55,6 +75,14 @@ TimeModel TimeModel::with_scaled_costs(double factor, Nanoseconds bucket_ns) con
 void TimeModel::add_bucket_latency() {
   CostModel& cost = rounds_ ? *rounds_ : transfer_;
   cost = raised_cost(cost, 1, bucket_latency_ / wire_.messages());
+}
+
+void TimeModel::add_queueing(Nanoseconds time) {
+  for (std::optional<CostModel>& cost : costs_) {
+    if (cost) cost = raised_cost(*cost, 1, time);
+  }
+  CostModel& cost = rounds_ ? *rounds_ : transfer_;
+  cost = raised_cost(cost, 1, time * collectives_per_bucket() / wire_.messages());
 }
 
 }  // namespace mergewise

@@ -67,6 +67,7 @@ std::optional<double> RatioTerms::ratio() const {
 
 RatioTerms ratio_terms(Profile profile, bool of_compressed) {
   if (!of_compressed) set_compressor(profile, "none", {});
+  profile.queueing_ns = 0;  // A single bucket is sent after the last layer.
   const TimeModel model(profile);
   const std::size_t count = model.tensor_count();
   const auto& cost =

@@ -156,6 +156,14 @@ const char* name_of(GradientSync sync) {
   return sync == GradientSync::kLast ? "last" : "all_reduce_last";
 }
 
+std::optional<DType> gathered_dtype(const MergePlan& plan, DType gradients) {
+  if (plan.sharding) return plan.sharding->param_dtype;
+  const bool scatters =
+      std::ranges::count(plan.groups, Collective::kReduceScatter, &Group::collective) > 0;
+  if (!scatters && !plan.zero_waits) return std::nullopt;
+  return plan.gather_dtype.value_or(gradients);
+}
+
 bool never_stalls(const Sharding& sharding) {
   return !sharding.reshard_after_forward && sharding.prefetches_all &&
          !sharding.reduce_scatter_buffers && sharding.replicas == 1 && !sharding.checkpointing;

@@ -213,6 +213,11 @@ inline constexpr const char* kZeroWaitsLeftOut =
 /// clipping by the global norm.
 [[nodiscard]] bool updates_by_bucket(const MergePlan& plan);
 
+/// Returns the type in which the plan gathers what its ranks have summed or updated in shards, if
+/// the gradients have this type. Returns nothing if it sends only all-reduces or compressed
+/// messages.
+[[nodiscard]] std::optional<DType> gathered_dtype(const MergePlan& plan, DType gradients);
+
 /// What a training needs to follow a plan. Each value asks for more than the one before.
 enum class PlanNeeds {
   kDdp,           ///< DDP can follow it.

@@ -113,6 +113,7 @@ TimeModel::TimeModel(const Profile& profile)
       grad_dtype_(profile.grad_dtype),
       param_dtype_(profile.param_dtype) {
   select_costs(profile);
+  if (profile.queueing_ns > 0 && has_transfer_cost_) add_queueing(profile.queueing_ns);
   if (bucket_latency_ > 0 && has_transfer_cost_) add_bucket_latency();
   const std::size_t count = profile.tensors.size();
   backward_.reserve(count);

@@ -116,8 +116,15 @@ class TimeModel {
   /// as the corresponding buckets of this model. Throws std::logic_error unless `ends`, the end
   /// indices of the runs, strictly increase and finish at tensor_count().
   [[nodiscard]] TimeModel merged(const std::vector<std::size_t>& ends) const;
-  /// Returns a model whose transfer() follows fit_robust_line() instead of each measured table.
-  /// Returns nothing if it follows no such table.
+  /// Returns the uncompressed bytes of the smallest nonempty bucket that a plan can have, or 0.
+  [[nodiscard]] Bytes smallest_bucket() const;
+  /// Returns how many collectives transfer() stands for. int8 and int4 count as two.
+  [[nodiscard]] int collectives_per_bucket() const {
+    return wire_.spec().bits != 0 ? 2 : wire_.messages();
+  }
+  /// Returns a model whose transfer() follows fit_robust_line() instead of each measured table. The
+  /// line is fitted to the sizes that this model's buckets can have. Returns nothing if it follows
+  /// no such table.
   [[nodiscard]] std::optional<TimeModel> with_fitted_transfers() const;
   /// Returns a model whose transfer() takes `factor` times as long. Each bucket also takes
   /// `bucket_ns` longer, both on the link and on the compute stream. Neither may be negative.
@@ -243,6 +250,7 @@ class TimeModel {
  private:
   void select_costs(const Profile& profile);
   void add_bucket_latency();
+  void add_queueing(Nanoseconds time);
   [[nodiscard]] Nanoseconds least_transfer_per_byte() const;
   void add_checkpoints(const Profile& profile);
   void add_transfers(std::size_t begin, std::span<const std::size_t> ends, CostsByEnd& costs) const;

@@ -205,6 +205,11 @@ std::string plan_notes(std::span<const CaseRecord> cases, std::span<const CaseRo
   return limited.empty() ? text : text + search_limit_note(limited);
 }
 
+std::string bound_label(const CaseRecord& record) {
+  if (record.compressor != "none") return "bound of these messages";
+  return fmt::format("bound of {} all-reduces", name_of(record.grad_dtype));
+}
+
 std::string bound_line(std::optional<Nanoseconds> bound_ns, const std::string& compressor) {
   if (!bound_ns) return "";
   return fmt::format("Bound: no schedule {} is predicted below {}.\n",
@@ -218,7 +223,7 @@ std::string bound_lines(std::span<const CaseRecord> job) {
   for (const CaseRecord& record : job) {
     const bool matters =
         shown.empty() || record.compressor == "none" || record.needs != PlanNeeds::kDdp;
-    if (record.bound_ns && (record.ranks > 1 || record.link) && matters &&
+    if (is_bounded(record) && (record.ranks > 1 || record.link) && matters &&
         shown.insert(record.compressor).second)
       text += bound_line(record.bound_ns, record.compressor);
   }

@@ -79,6 +79,8 @@ inline constexpr const char* kDeferUpdatesNote =
 [[nodiscard]] std::string plan_notes(std::span<const CaseRecord> cases,
                                      std::span<const CaseRow> rows);
 
+/// Names the bound of the case's job and compressor in a table, by what it bounds.
+[[nodiscard]] std::string bound_label(const CaseRecord& record);
 /// Returns a line on the step that no schedule with this compressor can beat, or "" without one.
 [[nodiscard]] std::string bound_line(std::optional<Nanoseconds> bound_ns,
                                      const std::string& compressor);

@@ -41,6 +41,7 @@ struct CaseRow {
   std::optional<double> missed_ratio{};
   /// The mean share by which its compute was measured to take longer than alone.
   std::optional<double> compute_slowdown{};
+  bool half_weights = false;  ///< It sums fp32 gradients, but gathers its weights in 16 bits.
 };
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines the flags that a simulated case gets from the check of its GPU's memory.
+// Defines the flags that a simulated case gets if its job could not run it as predicted.
 #pragma once
 
 #include "bench/result/result.hpp"
@@ -10,14 +10,24 @@ namespace mergewise {
 
 inline constexpr const char* kExceedsMemory = "exceeds_memory";
 inline constexpr const char* kGatherNotCounted = "gather_not_counted";
+inline constexpr const char* kNeedsMixedPrecision = "needs_mixed_precision";
 
 [[nodiscard]] inline bool exceeds_memory(const CaseRecord& record) {
   return std::ranges::count(record.flags, kExceedsMemory) > 0;
 }
 
-/// Returns false if the case's time leaves out communication that its memory depends on.
+/// Returns whether the case's time leaves out communication that its memory depends on.
+[[nodiscard]] inline bool lacks_its_gather(const CaseRecord& record) {
+  return std::ranges::count(record.flags, kGatherNotCounted) > 0;
+}
+
+/// Returns whether the case gathers 16-bit weights for layers that compute in 32 bits.
+[[nodiscard]] inline bool lacks_mixed_precision(const CaseRecord& record) {
+  return std::ranges::count(record.flags, kNeedsMixedPrecision) > 0;
+}
+
 [[nodiscard]] inline bool is_ranked(const CaseRecord& record) {
-  return std::ranges::count(record.flags, kGatherNotCounted) == 0;
+  return !lacks_its_gather(record) && !lacks_mixed_precision(record);
 }
 
 }  // namespace mergewise

@@ -207,6 +207,7 @@ void add_times(json& out, const CaseRecord& record) {
   if (record.bound_ns) out["bound_ns"] = number(*record.bound_ns);
   if (record.needs == PlanNeeds::kNoClipping) out["updates_by_bucket"] = true;
   if (record.needs != PlanNeeds::kDdp) out["needs"] = name_of(record.needs);
+  if (record.gathered_dtype) out["gathered_dtype"] = name_of(*record.gathered_dtype);
   out["gap"] = number(predicted / optimal - 1);
   out["prediction_error"] = number(predicted / median - 1);
   out["compute_alone_ns"] = number(alone);
@@ -231,6 +232,12 @@ void add_simulated_keys(json& out, const CaseRecord& record) {
   if (record.latency_us) out["latency_us"] = *record.latency_us;
   if (record.sent_bytes) out["sent_bytes"] = number(*record.sent_bytes);
   if (record.compression_ns) out["compression_ns"] = number(*record.compression_ns);
+  if (record.without_slowdown_ns) out["without_slowdown_ns"] = number(*record.without_slowdown_ns);
+  if (const auto& hook = record.with_hook) {
+    out["with_hook"] = {{"compressor", hook->compressor},
+                        {"predicted_ns", number(hook->predicted_ns)},
+                        {"without_slowdown_ns", number(hook->without_slowdown_ns)}};
+  }
   if (record.one_node) out["one_node"] = true;
   if (record.memory) out["memory"] = to_json(*record.memory);
   if (!record.traffic.empty()) out["collectives"] = to_json(record.traffic);
@@ -335,6 +342,7 @@ void add_trust_and_comparisons(json& out, const Result& result) {
 void CaseRecord::set_plan(MergePlan planned) {
   plan = std::move(planned);
   needs = needs_of(plan);
+  gathered_dtype = mergewise::gathered_dtype(plan, grad_dtype);
   tuned = plan.tuned;
   if (plan.search_limited) flags.emplace_back(kSearchLimitFlag);
   if (lacks_zero_waits(plan)) flags.emplace_back(kZeroWaitsFlag);

@@ -36,7 +36,7 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 
 /// Counts the releases that changed what a run plans or executes for the same config. Comparisons
 /// need it to tell such a change from a regression.
-inline constexpr int kResultMethod = 7;
+inline constexpr int kResultMethod = 8;
 /// Before this method, NCCL's `uneven_shards` was "grouped" unless the config said otherwise.
 inline constexpr int kMethodOfPaddingInPlace = 6;
 /// The flag of a case whose plan has `search_limited`.
@@ -138,6 +138,13 @@ struct PeakMemory {
   }
 };
 
+/// The predicted step of DDP's default buckets with PyTorch's hook for 16-bit gradients.
+struct HookStep {
+  std::string compressor;  ///< "bf16" or "fp16"
+  Nanoseconds predicted_ns = 0;
+  Nanoseconds without_slowdown_ns = 0;
+};
+
 struct CaseRecord {
   std::string workload;
   std::int64_t batch = 0;
@@ -224,6 +231,12 @@ struct CaseRecord {
   std::optional<Nanoseconds> collective_latency_ns{};  ///< by its profile, with any waits
   std::optional<RatioFit> ratio_fit{};                 ///< only if the config asks for a ratio
 
+  std::optional<DType> gathered_dtype{};  ///< of its plan; older results lack it
+  /// Only the ranking of a cluster has these. The first is the step of the plan that the strategy
+  /// makes if communication does not slow compute. The second belongs to DDP's default.
+  std::optional<Nanoseconds> without_slowdown_ns{};
+  std::optional<HookStep> with_hook{};
+
   /// Where Result::earlier has the case, if a resumed run kept it.
   std::optional<std::size_t> earlier_index{};
 
@@ -238,8 +251,19 @@ struct CaseRecord {
   }
 
   /// Sets `plan` and what follows from it, which stays when a compact result drops the plan.
+  /// `grad_dtype` must be set before.
   void set_plan(MergePlan planned);
 };
+
+/// Returns whether the case sums fp32 gradients, but gathers its weights in 16 bits.
+[[nodiscard]] inline bool gathers_16_bit_weights(const CaseRecord& record) {
+  return size_of(record.gathered_dtype.value_or(record.grad_dtype)) < size_of(record.grad_dtype);
+}
+
+/// Returns whether `bound_ns` holds for the case's own plan.
+[[nodiscard]] inline bool is_bounded(const CaseRecord& record) {
+  return record.bound_ns && record.predicted_ns && !record.gathered_dtype;
+}
 
 /// Returns whether the case ran with NCCL settings other than the config's own.
 [[nodiscard]] inline bool is_swept(const CaseRecord& record) {

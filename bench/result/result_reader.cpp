@@ -122,6 +122,10 @@ void read_simulated_keys(CaseRecord& record, const json& document) {
   record.times_from = document.at("workload").value("times_from", "");
   record.latency_us = number("latency_us");
   record.compression_ns = number("compression_ns");
+  record.without_slowdown_ns = number("without_slowdown_ns");
+  if (const auto hook = document.find("with_hook"); hook != document.end())
+    record.with_hook =
+        HookStep{hook->at("compressor"), hook->at("predicted_ns"), hook->at("without_slowdown_ns")};
   record.compression_modelled_on = document.value("compression_modelled_on", "");
   if (const auto parts = document.find("predicted_parts"); parts != document.end()) {
     record.predicted.comm_busy_ns = number_or_nan(*parts, "busy_ns");
@@ -200,7 +204,8 @@ CaseRecord case_from_json(const json& document) {
   if (document.contains("collective_latency_ns"))
     record.collective_latency_ns = optional_number(document, "collective_latency_ns");
   record.ratio_fit = ratio_fit_from(workload);
-  for (const DType dtype : {DType::kBfloat16, DType::kFloat16}) {
+  for (const DType dtype : {DType::kFloat32, DType::kBfloat16, DType::kFloat16}) {
+    if (document.value("gathered_dtype", "") == name_of(dtype)) record.gathered_dtype = dtype;
     if (workload.value("grad_dtype", "") == name_of(dtype)) record.grad_dtype = dtype;
   }
   record.strategy = document.at("strategy");

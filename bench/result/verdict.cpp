@@ -46,6 +46,7 @@ json case_row_json(const CaseRow& row) {
           {"flags", row.flags},
           {"distrust", row.distrust},
           {"needs", row.needs ? json(name_of(*row.needs)) : json()},
+          {"half_weights", row.half_weights},
           {"hidden", or_null(row.hidden)},
           {"link_slowed_by", or_null(row.link_slowed_by)},
           {"time_scale", or_null(row.time_scale)},
@@ -129,7 +130,39 @@ json headline_json(const Headline& headline) {
   };
   add("for_clipping", headline.for_clipping);
   add("for_ddp", headline.for_ddp);
+  add("for_fp32", headline.for_fp32);
   return out;
+}
+
+json change_pair_json(const ChangePair& change) {
+  return {{"with_slowdown", change.with_slowdown}, {"without_slowdown", change.without_slowdown}};
+}
+
+json cluster_entry_json(const ClusterEntry& entry) {
+  json changes = json::array();
+  for (const ChangePair& change : entry.changes) changes.push_back(change_pair_json(change));
+  return {{"label", entry.label},
+          {"kind", id_among(std::array{"placed", "needs_mixed_precision", "lossy"}, entry.kind)},
+          {"place", or_null(entry.place)},
+          {"needs", name_of(entry.needs)},
+          {"half_weights", entry.half_weights},
+          {"cases", entry.cases},
+          {"changes", std::move(changes)},
+          {"score", change_pair_json(entry.score)}};
+}
+
+json cluster_ranking_json(const ClusterRanking& ranking) {
+  json rows = json::array();
+  for (const ClusterEntry& entry : ranking.entries) rows.push_back(cluster_entry_json(entry));
+  return {{"title", ranking.title},
+          {"outcome", id_among(std::array{"winner", "leading_group", "hardly_matters", "unranked"},
+                               ranking.outcome)},
+          {"baselines", ranking.baselines},
+          {"left_out_jobs", ranking.left_out_jobs},
+          {"left_out_strategies", ranking.left_out_strategies},
+          {"rows", std::move(rows)},
+          {"conclusion", ranking.conclusion},
+          {"notes", ranking.notes}};
 }
 
 }  // namespace
@@ -168,6 +201,8 @@ json to_json(const StrategyVerdict& verdict) {
   for (const Scores& scores : verdict.scores) out["scores"].push_back(scores_json(scores));
   for (const Headline& headline : verdict.headlines)
     out["headlines"].push_back(headline_json(headline));
+  for (const ClusterRanking& ranking : verdict.clusters)
+    out["clusters"].push_back(cluster_ranking_json(ranking));
   return out;
 }
 

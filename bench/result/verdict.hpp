@@ -9,6 +9,7 @@
 #include "bench/core/units.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/result/case_row.hpp"
+#include "bench/result/cluster_ranking.hpp"
 #include "bench/stats/comparison.hpp"
 
 #include <nlohmann/json_fwd.hpp>
@@ -141,6 +142,8 @@ struct Headline {
   std::optional<RunnerUp> for_clipping{};
   /// If DDP cannot follow the first leader, this is the fastest strategy that it can follow.
   std::optional<RunnerUp> for_ddp{};
+  /// If the first leader gathers 16-bit weights, this is the fastest strategy that does not.
+  std::optional<RunnerUp> for_fp32{};
 };
 
 struct StrategyVerdict {
@@ -151,7 +154,8 @@ struct StrategyVerdict {
   std::vector<JobRanking> rankings{};  ///< in the order of the cases; each case is in one of them
   /// For each compressor, those over all jobs come first, and then those of each requested ratio.
   std::vector<Scores> scores{};
-  std::vector<Headline> headlines{};  ///< That without compression comes first.
+  std::vector<Headline> headlines{};       ///< That without compression comes first.
+  std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
 
   /// Returns the ranking that has this case.
   [[nodiscard]] const JobRanking& ranking_of(std::size_t index) const;

@@ -116,7 +116,7 @@ Cluster changed_cluster(Cluster cluster, const HardwareConfig& hardware,
     try {
       cluster = with_bandwidth(cluster, config.bandwidths_gbps[bandwidth]);
     } catch (const InputError& error) {
-      if (!config.root) throw;
+      if (!config.root || config.flags) throw;
       config.root->at("bandwidths_gbps").as_list()[bandwidth].fail(error.what());
     }
   }

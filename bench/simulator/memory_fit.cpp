@@ -112,7 +112,11 @@ std::string memory_warning(std::span<const CaseRecord> cases) {
         first->workload, first->strategy, memory.lower_bound ? "at least " : "",
         gib_text(memory.needed()), gib_text(static_cast<double>(memory.available.value()))));
   }
-  if (!std::ranges::all_of(cases, is_ranked)) {
+  if (std::ranges::any_of(cases, lacks_mixed_precision))
+    text += wrapped_line(
+        "16-bit weights need mixed precision, so they are not ranked where the layers compute in "
+        "32 bits.");
+  if (std::ranges::any_of(cases, lacks_its_gather)) {
     text += wrapped_line(
         "deepspeed is not ranked where it needs ZeRO's sharded memory, because its time leaves out "
         "the all-gather of the parameters.");

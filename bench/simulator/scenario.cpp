@@ -68,6 +68,7 @@ void add_overlap_costs(Profile& profile, const Scenario& scenario) {
   profile.slowdown = profile.slowdown_ns_per_byte = profile.slowdown_ns_per_sharded_byte = 0;
   if (!profile.includes_slowdown) add_slowdown(profile, *scenario.network, scenario.ranks);
   profile.bucket_overhead_ns = 0;
+  profile.queueing_ns = 0;
   profile.bucket_latency_ns = sends ? kDdpBucketLatencyNs : 0;
   const KernelDevice* gpu = gpu_of(scenario);
   const bool has_copies =

@@ -33,7 +33,8 @@ void add_mesh(Profile& profile, const SimulatedWorkload& workload, const Cluster
 }
 
 void require_arithmetic(const Sharding& sharding, const SimulatedWorkload& workload) {
-  if (!workload.model) return;
+  // A replay gathers any type beside the same layers, and its prediction must do so too.
+  if (!workload.model || never_stalls(sharding)) return;
   const DType modeled = workload.profile.param_dtype.value();
   if (size_of(modeled) == size_of(sharding.param_dtype)) return;
   throw UnsupportedError(

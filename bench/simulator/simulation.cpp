@@ -9,10 +9,11 @@
 #include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
-#include "bench/loaders/profile_cases.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/simulator/job.hpp"
 #include "bench/simulator/memory_fit.hpp"
+#include "bench/simulator/ranking_steps.hpp"
+#include "bench/simulator/scenario_list.hpp"
 #include "bench/simulator/sent_bytes.hpp"
 #include "bench/simulator/sharded_case.hpp"
 #include "bench/simulator/sharding/mesh_costs.hpp"
@@ -34,46 +35,6 @@
 
 namespace mergewise {
 namespace {
-
-// `cases` has an entry for each workload.
-std::vector<Scenario> scenarios_of(const Simulation& simulation,
-                                   const std::vector<ProfileCases>& cases) {
-  std::vector<Scenario> scenarios;
-  for (std::size_t i = 0; i < cases.size(); ++i) {
-    const SimulatedWorkload& workload = simulation.workloads[i];
-    for (const ChoiceConfig& compressor : cases[i].compressors) {
-      if (simulation.networks.empty()) {
-        scenarios.push_back({&workload, &compressor, nullptr, workload.profile.ranks.value_or(1),
-                             &cases[i].strategies});
-      }
-      const std::vector<std::size_t>& own = workload.networks;
-      for (std::size_t index = 0; index < simulation.networks.size(); ++index) {
-        if (!own.empty() && std::find(own.begin(), own.end(), index) == own.end()) continue;
-        const SimulatedNetwork& network = simulation.networks[index];
-        for (const int ranks : simulation.ranks) {
-          scenarios.push_back({&workload, &compressor, &network, ranks, &cases[i].strategies});
-        }
-      }
-    }
-  }
-  return scenarios;
-}
-
-using JobKey = std::tuple<const SimulatedWorkload*, const SimulatedNetwork*, int>;
-
-// Points the scenarios that ask for a ratio to workloads that have it. The result owns these.
-auto scale_to_ratios(std::vector<Scenario>& scenarios, const RatioRule& rule) {
-  std::map<std::pair<JobKey, const ChoiceConfig*>, SimulatedWorkload> scaled;
-  for (Scenario& scenario : scenarios) {
-    if (!scenario.workload->ratio) continue;
-    const auto [job, is_new] =
-        scaled.try_emplace({{scenario.workload, scenario.network, scenario.ranks},
-                            rule.of_compressed ? scenario.compressor : nullptr});
-    if (is_new) job->second = at_requested_ratio(scenario, rule);
-    scenario.workload = &job->second;
-  }
-  return scaled;
-}
 
 std::string workload_key(const SimulatedWorkload& workload) {
   std::string key = fmt::format("{}/batch {}", workload.profile.name, workload.batch);
@@ -239,11 +200,15 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
 
 // Returns whether the result is small enough to be complete. For each tensor, a case stores at
 // least one span and a scenario stores one entry of its profile.
-bool keeps_all(const std::vector<Scenario>& scenarios, std::size_t strategies) {
+bool keeps_all(const std::vector<Scenario>& scenarios, std::size_t commands) {
+  std::size_t cases = 0;
   std::size_t tensors = 0;
-  for (const Scenario& scenario : scenarios)
-    tensors += scenario.workload->profile.tensors.size() * strategies;
-  return scenarios.size() * strategies <= kMaxFullCases && tensors <= kMaxFullTensors;
+  for (const Scenario& scenario : scenarios) {
+    const std::size_t own = scenario.strategies->size() + commands;
+    cases += own;
+    tensors += scenario.workload->profile.tensors.size() * own;
+  }
+  return cases <= kMaxFullCases && tensors <= kMaxFullTensors;
 }
 
 // Runs the user's commands for all threads. A command may keep files, so only one runs at a time.
@@ -309,9 +274,9 @@ void plan_in_order_of_registration(SimulatedScenario& simulated, CaseRecord& rec
   simulated.reordered = std::move(ordered);
 }
 
-SimulatedScenario simulate_scenario(const Scenario& scenario,
-                                    const std::vector<ChoiceConfig>& strategies, bool compact,
+SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact, bool advises,
                                     const Simulation& simulation, CommandRunner& runner) {
+  const std::vector<ChoiceConfig>& strategies = *scenario.strategies;
   SimulatedScenario simulated;
   for (const ChoiceConfig& strategy : strategies)
     simulated.records.push_back(blank_record(scenario, strategy));
@@ -356,7 +321,7 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
       record.compression_ns = compression_time(record.plan, profile, model);
     }
   }
-  if (simulation.advises) {
+  if (advises) {
     std::vector<const CaseRecord*> records;
     for (const CaseRecord& record : simulated.records) records.push_back(&record);
     simulated.candidates = candidates_of(simulation, scenario, model, known_plans(records));
@@ -367,6 +332,18 @@ SimulatedScenario simulate_scenario(const Scenario& scenario,
     simulated.profile = std::move(profile);
   }
   return simulated;
+}
+
+// Every strategy plans again, because it would be calibrated on the cluster as that really is.
+void add_ranking_steps(std::vector<CaseRecord>& records, Scenario scenario,
+                       const Simulation& simulation, CommandRunner& runner) {
+  add_hook_steps(records, simulation, scenario);
+  const SimulatedNetwork network = without_slowdown(*scenario.network);
+  scenario.network = &network;
+  const SimulatedScenario again =
+      simulate_scenario(scenario, /*compact=*/true, /*advises=*/false, simulation, runner);
+  for (std::size_t i = 0; i < records.size(); ++i)
+    records[i].without_slowdown_ns = again.records[i].predicted_ns;
 }
 
 // Calls work(0) .. work(count - 1) on the threads. It rethrows the exception with the lowest index,
@@ -431,27 +408,16 @@ nlohmann::json advice_of(const Simulation& simulation, const std::vector<Scenari
 }  // namespace
 
 Result simulate(const Simulation& simulation, int threads) {
-  std::vector<ProfileCases> cases;
-  for (const SimulatedWorkload& workload : simulation.workloads) {
-    cases.push_back(cases_of(workload.profile, simulation.strategies, simulation.compressors));
-    if (!simulation.networks.empty()) use_nccl_defaults(cases.back().strategies);
-    // The cases of `ddp` and `fsdp` must be the same job as the advice's baseline.
-    for (ChoiceConfig& strategy : cases.back().strategies) {
-      if (workload.profile.find_unused_parameters) strategy = with_unused_parameters(strategy);
-      if (strategy.id == "fsdp" && !simulation.networks.empty())
-        strategy.options =
-            with_framework_defaults(strategy.options, workload.profile, simulation.framework);
-    }
-  }
-  std::vector<Scenario> scenarios = scenarios_of(simulation, cases);
-  const auto scaled_workloads = scale_to_ratios(scenarios, simulation.ratio_rule);
-  const bool compact =
-      !keeps_all(scenarios, simulation.strategies.size() + simulation.commands.size());
+  const ScenarioList list(simulation);
+  const std::vector<Scenario>& scenarios = list.scenarios();
+  const bool compact = !keeps_all(scenarios, simulation.commands.size());
   CommandRunner runner;
   std::vector<SimulatedScenario> simulated(scenarios.size());
   in_parallel(scenarios.size(), threads, [&](std::size_t i) {
-    simulated[i] =
-        simulate_scenario(scenarios[i], *scenarios[i].strategies, compact, simulation, runner);
+    simulated[i] = simulate_scenario(scenarios[i], compact, simulation.advises, simulation, runner);
+    flag_missing_mixed_precision(simulated[i].records, simulation, scenarios[i]);
+    if (simulation.ranks_clusters)
+      add_ranking_steps(simulated[i].records, scenarios[i], simulation, runner);
   });
   Result result;
   result.name = simulation.name;

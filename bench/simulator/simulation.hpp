@@ -147,6 +147,9 @@ struct Simulation {
   /// timeout.
   std::vector<StrategyCommand> commands{};
   RatioRule ratio_rule{};
+  /// By a compressor's id, the strategies that it has instead of `strategies`.
+  std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
+  bool ranks_clusters = false;  ///< Each case is also predicted without the slowdown of compute.
 };
 
 /// Loads everything that the config names, and fits it to the measured steps. Throws an InputError

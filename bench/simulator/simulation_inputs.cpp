@@ -18,6 +18,8 @@
 #include "bench/simulator/job.hpp"
 #include "bench/simulator/simulation.hpp"
 #include "bench/simulator/step_fit.hpp"
+#include "bench/strategies/deepspeed.hpp"
+#include "bench/strategies/registry.hpp"
 #include "workloads/segments.hpp"
 
 #include <fmt/format.h>
@@ -82,7 +84,7 @@ nlohmann::json config_json(const SimulateConfig& config, const GivenCosts& costs
 // Flags have no place in a file, so their errors have only the message.
 [[noreturn]] void fail_at_entry(const SimulateConfig& config, const char* key, std::size_t index,
                                 const std::string& message) {
-  if (!config.root) throw InputError(message);
+  if (!config.root || config.flags || !config.root->find(key)) throw InputError(message);
   const Node node = config.root->at(key);
   (node.is_list() ? node.as_list()[index] : node).fail(message);
 }
@@ -258,6 +260,28 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
   return on_each;
 }
 
+// DeepSpeed reduces in the type that it computes in, unless `communication_data_type` is set. All
+// strategies of a job send the same gradients, so beside others it only gets a note.
+void apply_deepspeeds_dtype(const SimulateConfig& config, SimulatedWorkload& workload,
+                            Simulation& simulation) {
+  const auto entries = std::ranges::count(config.strategies, Deepspeed().id(), &ChoiceConfig::id);
+  const DType computed = workload.profile.param_dtype.value_or(DType::kFloat32);
+  if (entries == 0 || config.grad_dtype || config.link || !workload.model ||
+      size_of(computed) >= size_of(workload.profile.grad_dtype))
+    return;
+  const bool compresses = std::ranges::any_of(
+      config.compressors, [](const ChoiceConfig& one) { return one.id != "none"; });
+  if (entries == std::ssize(config.strategies) && !compresses) {
+    change_dtype(workload.profile, computed, config, "strategies");
+  } else if (config.strategies.size() < strategy_ids().size()) {
+    simulation.notes.push_back(
+        fmt::format("workload '{}': deepspeed reduces fp32 gradients here, but its default "
+                    "`communication_data_type` is {}: name it "
+                    "alone to predict that",
+                    workload.profile.name, name_of(computed)));
+  }
+}
+
 void apply_memory(const SimulateConfig& config, SimulatedWorkload& workload,
                   Simulation& simulation) {
   const MemoryConfig& memory = workload.memory = config.memory;
@@ -303,7 +327,7 @@ void apply_checkpointing(SimulatedWorkload& workload, Simulation& simulation) {
   fail_at_entry(config, key, entry,
                 fmt::format("{}{}: results could not tell them apart; leave one out, or rename one",
                             description,
-                            entry == other || !config.root
+                            entry == other || !config.root || config.flags
                                 ? " twice"
                                 : fmt::format(", like the one at {}",
                                               config.root->at(key).as_list()[other].where())));
@@ -424,6 +448,7 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
     if (config.grad_dtype)
       change_dtype(loaded.profile, grad_dtypes().at(*config.grad_dtype), config, "grad_dtype");
     apply_memory(config, loaded, noted);
+    apply_deepspeeds_dtype(config, loaded, noted);
     if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
     if (config.checkpointing) apply_checkpointing(loaded, noted);
   };
@@ -456,6 +481,8 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
   simulation.ratio_rule = config.ratio_rule;
   simulation.compressors = config.compressors;
   simulation.strategies = config.strategies;
+  simulation.strategies_by_compressor = config.strategies_by_compressor;
+  simulation.ranks_clusters = config.ranks_clusters;
   const bool named = !config.own_compressors || (config.root && config.root->find("compressors"));
   for (const SimulatedWorkload& workload : simulation.workloads) {
     if (!named && workload.profile.compressor != "none") {

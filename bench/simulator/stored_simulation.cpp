@@ -15,6 +15,8 @@ Simulation stored_simulation(const nlohmann::json& document, const std::filesyst
   const Node root =
       parse_text(document.at("config").dump(), "the config in " + file.string(), kConfigLimits);
   SimulateConfig config = simulate_config_from(root, file, simulation_vocabulary());
+  use_strategies_by_compressor(config, simulation_vocabulary());
+  config.ranks_clusters = document.contains("/verdict/clusters"_json_pointer);
   const nlohmann::json& advice = document.at("advice");
   const nlohmann::json request = advice.value("request", nlohmann::json::object());
   if (request.contains("flags") && !request.at("flags").is_null())

@@ -206,7 +206,8 @@ std::string Fsdp::do_replay_obstacle(const Options& given, const TimeModel* mode
   for (const OptionSpec& spec : do_options()) {
     const OptionValue wanted =
         needed.contains(spec.name) ? needed.values().at(spec.name) : spec.default_value;
-    if (spec.name != kUnitBytes && complete.values().at(spec.name) != wanted)
+    const bool is_free = spec.name == kUnitBytes || spec.name == detail::kParamDtype;
+    if (!is_free && complete.values().at(spec.name) != wanted)
       missing.push_back(spec.name + "=" + to_string(wanted));
   }
   if (!missing.empty()) return "needs " + join_with_and(missing);

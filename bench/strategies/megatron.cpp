@@ -53,7 +53,7 @@ std::vector<OptionSpec> Megatron::do_options() const {
        .default_value = std::string("false"),
        .choices = {"false", "true"}},
       detail::dtype_option(detail::kParamDtype,
-                           "the type that the distributed optimizer gathers, for predictions only; "
+                           "the type that the distributed optimizer gathers; "
                            "auto: the arithmetic's, or else the gradients'")};
 }
 
@@ -65,9 +65,10 @@ Options Megatron::do_recorded(const Options& given) const {
 }
 
 std::string Megatron::do_replay_obstacle(const Options& given, const TimeModel* /*model*/) const {
-  return resolve(options(), given).is_word(detail::kParamDtype, "auto")
-             ? ""
-             : "gathers in the gradients' type, so it takes no param_dtype";
+  const bool names_type = !resolve(options(), given).is_word(detail::kParamDtype, "auto");
+  return names_type && !do_sends_halves(given)
+             ? "gathers weights in param_dtype only with distributed_optimizer=true"
+             : "";
 }
 
 bool Megatron::do_sends_halves(const Options& given) const {

@@ -74,6 +74,8 @@ std::unique_ptr<Strategy> make_strategy(std::string_view id) {
     if (strategy->id() == as_id(id)) return strategy;
   }
   if (as_id(id) == kGivenPlan) return make<GivenPlan>();
+  if (const std::string known = spelled_as(id, strategy_ids()); known != id)
+    return make_strategy(known);
   throw InputError(unknown_name("strategy", id, strategy_ids()));
 }
 

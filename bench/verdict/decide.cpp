@@ -2,6 +2,8 @@
 #include "bench/verdict/decide.hpp"
 
 #include "bench/loaders/planning.hpp"
+#include "bench/verdict/cluster_rankings.hpp"
+#include "bench/verdict/cluster_text.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/rows.hpp"
 #include "bench/verdict/scores.hpp"
@@ -33,6 +35,20 @@ const RankedCase& row_to_name(const StepEvidence& evidence, const JobRanking& ra
   return *std::ranges::max(tied, {}, interest);
 }
 
+// `fastest_of(accepts)` returns the fastest strategy that `accepts(row, one of its cases)` holds
+// for, unless it holds for the first leader.
+template <typename Fastest>
+void add_runners_up(Headline& headline, const StrategyVerdict& verdict, const Fastest& fastest_of) {
+  const auto needs_at_most = [](PlanNeeds most) {
+    return [most](const RankedStrategy& row, std::size_t /*index*/) { return row.needs <= most; };
+  };
+  headline.for_clipping = fastest_of(needs_at_most(PlanNeeds::kOtherRuntime));
+  headline.for_ddp = fastest_of(needs_at_most(PlanNeeds::kDdp));
+  headline.for_fp32 = fastest_of([&](const RankedStrategy& /*row*/, std::size_t index) {
+    return !verdict.rows[index].half_weights;
+  });
+}
+
 Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& verdict,
                          const JobRanking& ranking) {
   Headline headline{.compressor = ranking.compressor, .standing = ranking.standing};
@@ -46,19 +62,18 @@ Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& ve
   for (const RankedCase* row : leaders) {
     if (row != &named) headline.leaders.push_back(row->index);
   }
-  const auto fastest_with = [&](PlanNeeds most) -> std::optional<RunnerUp> {
+  const auto fastest_of = [&](const auto& accepts) -> std::optional<RunnerUp> {
     std::vector<const RankedCase*> tied;
     for (const RankedCase& row : ranking.rows) {
-      if (row.needs <= most &&
+      if (accepts(row, row.index) &&
           (tied.empty() || row_ordering(evidence, ranking, row, *tied[0]) != Ordering::kSlower))
         tied.push_back(&row);
     }
-    if (named.needs <= most || tied.empty()) return std::nullopt;
+    if (accepts(named, named.index) || tied.empty()) return std::nullopt;
     const RankedCase& row = row_to_name(evidence, ranking, tied);
     return RunnerUp{row.index, verdict.shown_change(row)};
   };
-  headline.for_clipping = fastest_with(PlanNeeds::kOtherRuntime);
-  headline.for_ddp = fastest_with(PlanNeeds::kDdp);
+  add_runners_up(headline, verdict, fastest_of);
   return headline;
 }
 
@@ -78,7 +93,7 @@ const ScoredStrategy* score_to_name(const Scores& scores, const Predicate& eligi
   return keeps_baseline ? &*baseline : &*best;
 }
 
-Headline headline_of_scores(const Scores& scores) {
+Headline headline_of_scores(const StrategyVerdict& verdict, const Scores& scores) {
   const ScoredStrategy& named =
       *score_to_name(scores, [](const ScoredStrategy& row) { return row.leads; });
   Headline headline{.compressor = scores.compressor,
@@ -90,14 +105,13 @@ Headline headline_of_scores(const Scores& scores) {
   for (const ScoredStrategy& row : scores.rows) {
     if (row.leads && &row != &named) headline.leaders.push_back(row.cases.front());
   }
-  const auto fastest_with = [&](PlanNeeds most) -> std::optional<RunnerUp> {
-    const ScoredStrategy* const found =
-        score_to_name(scores, [&](const ScoredStrategy& row) { return row.needs <= most; });
-    if (named.needs <= most || found == nullptr) return std::nullopt;
+  const auto fastest_of = [&](const auto& accepts) -> std::optional<RunnerUp> {
+    const ScoredStrategy* const found = score_to_name(
+        scores, [&](const ScoredStrategy& row) { return accepts(row, row.cases.front()); });
+    if (accepts(named, named.cases.front()) || found == nullptr) return std::nullopt;
     return RunnerUp{found->cases.front(), found->change};
   };
-  headline.for_clipping = fastest_with(PlanNeeds::kOtherRuntime);
-  headline.for_ddp = fastest_with(PlanNeeds::kDdp);
+  add_runners_up(headline, verdict, fastest_of);
   return headline;
 }
 
@@ -130,6 +144,21 @@ Headline headline_of_jobs_led(const std::vector<const JobRanking*>& rankings) {
   return headline;
 }
 
+// A headline must not name a sole winner that the ranking of a cluster does not.
+void add_leading_groups(Headline& headline, const StepEvidence& evidence,
+                        const StrategyVerdict& verdict) {
+  const auto label_of_case = [&](std::size_t index) { return verdict.rows[index].label; };
+  for (const ClusterRanking& ranking : verdict.clusters) {
+    if (evidence.cases()[ranking.first_case].compressor != headline.compressor) continue;
+    for (const ClusterEntry& entry : ranking.entries) {
+      if (entry.place != 1U || std::ranges::count(headline.leaders, entry.label, label_of_case) > 0)
+        continue;
+      headline.leaders.push_back(entry.cases.front());
+      headline.standing = Standing::kTie;
+    }
+  }
+}
+
 std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& rankings) {
   std::vector<std::string> compressors;
   for (const JobRanking& ranking : rankings) {
@@ -156,7 +185,7 @@ StrategyVerdict decide_verdict(const StepEvidence& evidence) {
     }
     std::vector<Scores> scores = score_strategies(evidence, verdict, compressor);
     if (!scores.empty() && !scores[0].comm_ratio) {
-      verdict.headlines.push_back(headline_of_scores(scores[0]));
+      verdict.headlines.push_back(headline_of_scores(verdict, scores[0]));
     } else if (own.size() == 1) {
       verdict.headlines.push_back(headline_of_job(evidence, verdict, *own[0]));
     } else {
@@ -164,6 +193,10 @@ StrategyVerdict decide_verdict(const StepEvidence& evidence) {
     }
     std::ranges::move(scores, std::back_inserter(verdict.scores));
   }
+  verdict.clusters = rank_clusters(evidence.cases(), verdict);
+  for (ClusterRanking& ranking : verdict.clusters)
+    add_sentences(ranking, evidence.cases(), verdict);
+  for (Headline& headline : verdict.headlines) add_leading_groups(headline, evidence, verdict);
   return verdict;
 }
 

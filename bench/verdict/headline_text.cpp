@@ -48,7 +48,7 @@ class HeadlineWriter {
     if (headline_.standing == Standing::kAlone) return "";
     const std::string start = compressor_phrase(headline_.compressor) + ", ";
     if (headline_.standing == Standing::kTooFewSamples) return start + undecided();
-    return start + leaders() + runners_up() + doubt();
+    return start + leaders() + weights() + runners_up() + doubt();
   }
 
  private:
@@ -123,6 +123,22 @@ class HeadlineWriter {
 
   [[nodiscard]] bool defers(std::size_t index) const {
     return runs_with_defer_updates(cases_[index], verdict_.rows[index]);
+  }
+
+  [[nodiscard]] std::string weights() const {
+    const auto is_half = [&](const RankedCase& own) {
+      return verdict_.rows[own.index].half_weights;
+    };
+    if (headline_.compressor != "none" ||
+        std::ranges::none_of(verdict_.ranking_of(first_).rows, is_half))
+      return "";
+    if (!is_half(row(first_)))
+      return fmt::format(" {} sends only fp32, while 16-bit weights need mixed precision.",
+                         name(first_));
+    std::string text = " Its 16-bit weights need mixed precision.";
+    if (const auto& full = headline_.for_fp32)
+      text += fmt::format(" The fastest that sends only fp32 is {}.", with_change(*full));
+    return text;
   }
 
   [[nodiscard]] std::string runners_up() const {

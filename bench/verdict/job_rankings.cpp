@@ -104,7 +104,7 @@ void rank_job(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRa
     ranking.standing = Standing::kTooFewSamples;
   const CaseList timed = ranked_cases(ranking);
   for (const std::size_t i : timed) {
-    if (!ranking.bound_ns) ranking.bound_ns = evidence.bound(i);
+    if (!ranking.bound_ns && is_bounded(evidence.cases()[i])) ranking.bound_ns = evidence.bound(i);
   }
   ranking.baseline = find_baseline(evidence, ranking);
   if (!ranking.baseline) return;

@@ -8,7 +8,10 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/strategies/ddp.hpp"
+#include "bench/strategies/dtype_option.hpp"
 #include "bench/strategies/registry.hpp"
+#include "bench/strategies/size_search.hpp"
 #include "bench/verdict/baseline.hpp"
 #include "bench/verdict/job_rankings.hpp"
 
@@ -68,7 +71,9 @@ Options differing_options(Options own, const std::vector<const Options*>& all) {
     const auto is_equal = [&key = name, &given = value](const Options* other) {
       return other->contains(key) && other->values().at(key) == given;
     };
-    if (name != "bucket_cap_mb" && std::ranges::all_of(all, is_equal)) own.erase(name);
+    const bool is_always_shown =
+        name == "bucket_cap_mb" || (name == detail::kParamDtype && !own.is_word(name, "fp32"));
+    if (!is_always_shown && std::ranges::all_of(all, is_equal)) own.erase(name);
   }
   return own;
 }
@@ -76,6 +81,13 @@ Options differing_options(Options own, const std::vector<const Options*>& all) {
 // Built-in strategies always record their options, and a command has none.
 bool takes_built_in_name(const CaseRecord& record) {
   return extends_robust(as_id(record.strategy)) && record.options.values().empty();
+}
+
+// The authors' code has a fixed minimum size in MG-WFBP, and two buckets in MergeComp.
+bool extends_published_rule(const CaseRecord& record) {
+  if (record.strategy == "mg_wfbp") return record.options.is_word("min_elements", kTuned);
+  return record.strategy == "mergecomp" && record.options.contains("max_groups") &&
+         record.options.values().at("max_groups") > OptionValue(std::int64_t{2});
 }
 
 // The cases are those of one job and compressor.
@@ -100,8 +112,15 @@ void add_labels(std::span<const CaseRecord> set, std::span<CaseRow> rows) {
     }
     row.swept = is_ambiguous ? differing_options(set[i].options, as_stored)
                              : differing_options(shown[i], as_shown);
+    // The bare label `ddp` always means PyTorch's default.
+    if (row.swept.values().empty() && set[i].strategy == "ddp") {
+      Options defaults = resolve(Ddp().options(), {});
+      defaults.set("first_cap_bytes", std::string("auto"));
+      row.swept = differing_options(shown[i], {&defaults});
+    }
     for (const auto& [name, value] : row.swept.values())
       row.label += " " + name + "=" + option_text(name, value);
+    if (extends_published_rule(set[i])) row.label += " (extended)";
   }
 }
 
@@ -208,6 +227,7 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   row.hidden = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return hidden_share(record, evidence.basis()); });
   row.compute_slowdown = evidence.mean_of({index}, slowdown_share);
+  row.half_weights = gathers_16_bit_weights(evidence.cases()[index]);
   row.missed_ratio = missed_ratio(evidence, index);
   return row;
 }

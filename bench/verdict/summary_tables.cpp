@@ -257,7 +257,8 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
   header.emplace_back("remarks");
   std::vector<std::vector<std::string>> rows;
   if (overall->bound_change) {
-    std::vector<std::string>& row = rows.emplace_back(1, "the bound");
+    std::vector<std::string>& row =
+        rows.emplace_back(1, bound_label(cases[overall->rows[0].cases[0]]));
     for (const Scores* scores : shown)
       row.push_back(scores->bound_change ? change_text(*scores->bound_change) : "-");
     row.resize(header.size() - 1);

@@ -32,7 +32,7 @@ def _curves(scores: Sequence[Json], for_ddp: bool) -> tuple[Curve, ...]:
         changes = [next(row["change"] for row in score["rows"] if row["label"] == label) for score in scores]
         points = (Point(score["comm_ratio"], change["value"] if change else 0)
                   for score, change in zip(scores, changes, strict=True))
-        curves.append(Curve(label, label, tuple(points), is_baseline))
+        curves.append(Curve(label, standard_scores.strategy_of(last), tuple(points), is_baseline))
     return tuple(curves)
 
 

@@ -12,7 +12,6 @@ from figure_runs import Json, output_of
 RATIOS = (0.25, 0.35, 0.5, 0.7, 0.85, 1, 1.2, 1.5, 2, 2.8, 4)
 LATENCIES_US = (20, 2000)
 ROUND_SIZES = (1_000_000, 2_000_000, 5_000_000, 10_000_000, 20_000_000)
-BF16_MEGATRON = "`megatron` with bf16 weights"
 
 
 def _megatron(size: int | str, **options: object) -> Json:
@@ -21,7 +20,6 @@ def _megatron(size: int | str, **options: object) -> Json:
 
 # Where a row has several entries, each job takes its best one.
 NOT_RANKED: dict[str, list[Json | str]] = {
-    BF16_MEGATRON: [_megatron("tuned", param_dtype="bf16")],
     "`megatron`, the best of five round sizes": [_megatron(size) for size in ROUND_SIZES],
     "`megatron`, its default size": [_megatron("auto")],
     "`megatron`, tuned, without its distributed optimizer": [_megatron("tuned", distributed_optimizer=False)],

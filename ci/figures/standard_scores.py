@@ -7,7 +7,6 @@ from statistics import median
 from figure_runs import Json
 from markdown_text import table, wrapped
 from mergewise_report import units
-from standard_predictions import BF16_MEGATRON
 
 BASELINE = "DDP's default"
 COMPRESSORS = {"topk": "top-k", "dgc": "DGC"}
@@ -35,6 +34,16 @@ def _name(row: Json) -> str:
     return f"`{row['label']}`" if row["change"] else BASELINE
 
 
+def strategy_of(row: Json) -> str:
+    """A label begins with the strategy's id, and goes on with the options that tell its entries apart."""
+    return str(row["label"]).split()[0]
+
+
+def _runtime(row: Json) -> str:
+    strategy = strategy_of(row)
+    return ("DDP" if row["for_ddp"] else RUNTIMES[strategy]) + " \N{CHECK MARK}" * (strategy in CHECKED)
+
+
 def _compressor(part: Json) -> str:
     """Returns the short name of the compressor of a score or a ranking, or "" without one."""
     return next((name for key, name in COMPRESSORS.items() if part["compressor"].startswith(key)), "")
@@ -56,7 +65,8 @@ def _strategies(scores: Sequence[Json]) -> list[list[Json]]:
 
 
 def _bound(scores: Sequence[Json]) -> list[str]:
-    return ["the bound, predicted", *(f"{_signed(score['bound_change'])} %" for score in scores)]
+    messages = "these messages" if _compressor(scores[0]) else "fp32 all-reduces"
+    return [f"the bound of {messages}, predicted", *(f"{_signed(score['bound_change'])} %" for score in scores)]
 
 
 def _slowed(pooled: Json) -> str:
@@ -85,24 +95,21 @@ def _percents(changes: dict[str, float]) -> list[str]:
 def dense(record: Json) -> str:
     scores, (overall,) = by_ratio(record["standard"]), _overall(record["standard"])
     hidden = {row["label"]: f"{100 * row['hidden']:.0f} %" for row in overall["rows"]}
-    rows = [[_name(own[0]), *map(_change, own), hidden[label := own[0]["label"]],
-             ("DDP" if own[0]["for_ddp"] else RUNTIMES[label]) + " \N{CHECK MARK}" * (label in CHECKED)]
-            for own in _strategies(scores)]
-    bf16 = [f"{BF16_MEGATRON}, predicted", *_percents(record["predicted"]["not_ranked"][BF16_MEGATRON]), "", "Megatron"]
+    rows = [[_name(own[0]), *map(_change, own), hidden[own[0]["label"]], _runtime(own[0])] for own in _strategies(scores)]
     return table(["against DDP's default", *map(_head, scores), "comm. hidden", "what runs it today"],
-                 [[*_bound(scores), "", ""], bf16, *rows])
+                 [[*_bound(scores), "", ""], *rows])
 
 
 def compressed(record: Json) -> str:
     scores = by_ratio(record["standard_compressed"])
     shown = [score for score in scores if score["comm_ratio"] == 1]
     return table(["against DDP's buckets", *map(_head, shown)],
-                 ([_name(own[0]), *map(_change, own)] for own in _strategies(shown) if own[0]["label"] in HEADLINE))
+                 ([_name(own[0]), *map(_change, own)] for own in _strategies(shown) if strategy_of(own[0]) in HEADLINE))
 
 
 def not_ranked(record: Json) -> str:
     changes = record["predicted"]["not_ranked"]
-    return table(["not ranked, predicted", *changes[BF16_MEGATRON]],
+    return table(["not ranked, predicted", *next(iter(changes.values()))],
                  ([name, *_percents(own)] for name, own in changes.items()))
 
 

@@ -33,11 +33,6 @@ fp16:                            # tensor cores, at the fractions that a100.yaml
 
 throughput:                      # on one GPU; a model's times are scaled to match one of its entries
   - model: resnet50
-    samples_per_s: 253.1
-    batch: 64
-    outdated: true               # four other sources have 329 to 374
-    source: "PyTorch 1.4, fp32: github.com/HKBU-HPML/ddl-benchmarks, results of 2020-05-29 (arXiv 2005.13247)"
-  - model: resnet50
     samples_per_s: 367
     batch: 112
     source: "PyTorch 21.03 container, fp32, DGX-1 16 GB: github.com/NVIDIA/DeepLearningExamples, ResNet50 v1.5"
@@ -55,24 +50,12 @@ throughput:                      # on one GPU; a model's times are scaled to mat
     batch: 16
     source: "PyTorch 0.3, CUDA 9.0, fp32: github.com/fastai/imagenet-fast, fp16/measure_fp16.ipynb (2018)"
   - model: bert_base
-    samples_per_s: 212.8
-    batch: 64
-    sequence_length: 64          # the script's default; it predicts every position, so the heads count
-    update_passes: 20            # an unfused Adam: two moments, weight decay, bias correction, zeroed gradients
-    source: "PyTorch 1.4, fp32: github.com/HKBU-HPML/ddl-benchmarks, results of 2020-05-29 (arXiv 2005.13247)"
-  - model: bert_base
     samples_per_s: 42.7
     batch: 24
     sequence_length: 384
     without: cls.                # SQuAD: no pre-training heads
     update_passes: 20
     source: "PyTorch 22.09 container, SQuAD, fp32, SXM2 16 GB: github.com/lambdal/deeplearning-benchmark (2022-12-16)"
-  - model: bert_large
-    samples_per_s: 49
-    batch: 8
-    sequence_length: 64
-    update_passes: 20
-    source: "PyTorch 1.4, fp32: github.com/HKBU-HPML/ddl-benchmarks, results of 2020-05-29 (arXiv 2005.13247)"
   - model: bert_large
     samples_per_s: 50
     batch: 32

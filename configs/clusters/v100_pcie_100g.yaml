@@ -2,7 +2,7 @@
 schema: mergewise/cluster/1
 name: v100_pcie_100g
 description: "nodes of 4 V100 on PCIe, 100 Gbit/s InfiniBand between them"
-source: "the test bed of github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247): 4 V100 a node on PCIe; network as infiniband_100g"
+source: "an assumed cluster with 4 V100 a node on PCIe 3.0; network as infiniband_100g"
 
 accelerator: v100
 gpus_per_node: 4

@@ -2,7 +2,7 @@
 schema: mergewise/cluster/1
 name: v100_pcie_10g
 description: "nodes of 4 V100 on PCIe, 10 Gbit/s Ethernet with TCP between them"
-source: "the test bed of github.com/HKBU-HPML/ddl-benchmarks (arXiv 2005.13247): 4 V100 a node on PCIe; network as ethernet_10g"
+source: "an assumed cluster with 4 V100 a node on PCIe 3.0; network as ethernet_10g"
 
 accelerator: v100
 gpus_per_node: 4

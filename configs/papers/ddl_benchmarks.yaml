@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 schema: mergewise/paper/1
 name: ddl_benchmarks
-title: "Quantitative survey of distributed training (2020): MG-WFBP on V100"
+title: "Quantitative survey of distributed training (2020): MG-WFBP on RTX 2080 Ti"
 source: "Shi et al., arXiv 2005.13247, github.com/HKBU-HPML/ddl-benchmarks, results of 2020-05-29"
 assumptions:
-  - "The compute time comes from the published throughput of one GPU. The forward pass takes one third of it. The backward pass is divided among the layers by their modeled V100 times."
+  - "The compute time comes from the published throughput of one GPU. The forward pass takes one third of it. The backward pass is divided among the layers by their modeled RTX 2080 Ti times."
   - "An all-reduce costs a + b M, whether or not it overlaps with compute. The latency a includes Horovod's negotiation. Packing and the optimizer update are free."
   - "The authors' plan uses the cost constants in their code. A bucket with fewer than 8192 elements always takes the next tensor."
 
-accelerator: v100
+accelerator: rtx2080ti           # by a public summary of the paper; the repository does not name its GPU
 sequence_length: 64              # of BERT: the default of the authors' script
 min_elements: 8192
 authors_costs:                   # by the table's name of the interconnect; the code knows two sets, chosen by --rdma
@@ -18,12 +18,12 @@ authors_costs:                   # by the table's name of the interconnect; the 
 
 claims:
   authors_plan:
-    what: "Throughput of MG-WFBP on V100, with the plan that the authors' code would have made"
+    what: "Throughput of MG-WFBP on RTX 2080 Ti, with the plan that the authors' code would have made"
     claimed: "the published throughputs"
     fitted: "the layers to one GPU, the link to both baselines"
     cause: "Predictions are too high because the performance model omits three costs: overlapped communication slows compute down, bucketing copies gradients into a buffer and back, and Horovod works in cycles. A prediction can be too low because a and b are fitted to throughputs that include those costs, and bucketing saves some of them. Where the published throughput is near that of a single bucket, the authors' code may have made fewer buckets than ours, since it used its own layer times."
   fitted_plan:
-    what: "Throughput of MG-WFBP on V100, with a plan made from the fitted costs"
+    what: "Throughput of MG-WFBP on RTX 2080 Ti, with a plan made from the fitted costs"
     claimed: "the published throughputs"
     fitted: "the layers to one GPU, the link to both baselines"
     cause: "The same costs are omitted as with the authors' plan. Where both plans give the same throughput, the error comes from the performance model and not from the authors' constants. Near the optimum, a plan's speed hardly depends on the costs that it was made with."

@@ -20,7 +20,8 @@ class Sentences:
 def of(result: Result, headline: Headline) -> Sentences:
     if not headline.leaders:
         return Sentences()
-    return Sentences(_lead(result, headline), _for_ddp(result, headline), " ".join(_details(result, headline)))
+    others = " ".join(filter(None, (_weights(result, headline), _for_ddp(result, headline))))
+    return Sentences(_lead(result, headline), others, " ".join(_details(result, headline)))
 
 
 def of_page(result: Result) -> Sentences:
@@ -72,6 +73,21 @@ def _details(result: Result, headline: Headline) -> list[str]:
     if _is_unsure(result, headline):
         said.append("Some of these times are unsure.")
     return said
+
+
+def _weights(result: Result, headline: Headline) -> str:
+    """Says what the fastest strategy is without mixed precision, if some strategies need that."""
+    first = result.cases[headline.leaders[0]]
+    ranking, _ = _row(result, first.index)
+    if headline.compressor != "none" or not any(result.cases[row.case].row.half_weights for row in ranking.rows):
+        return ""
+    if not first.row.half_weights:
+        return f"{_name(first)} sends only fp32, while 16-bit weights need mixed precision."
+    text = "Its 16-bit weights need mixed precision."
+    if headline.for_fp32 is None or not result.cases[headline.for_fp32].fits:
+        return text
+    fastest = _with_change(result, headline.for_fp32, headline.for_fp32_change)
+    return f"{text} The fastest that sends only fp32 is {fastest}."
 
 
 def _for_ddp(result: Result, headline: Headline) -> str:

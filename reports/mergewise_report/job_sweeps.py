@@ -18,7 +18,8 @@ AXES = {
     "bandwidth": ("bandwidth, Gbit/s", f"{{:g}}{NBSP}Gbit/s"),
     "latency": ("latency, µs", f"latency {{:g}}{NBSP}µs"),
 }
-BOUND = "bound"
+BOUND = "all-reduce bound"
+_COMPRESSED_BOUND = "message bound"
 
 
 @dataclass(frozen=True)
@@ -130,6 +131,7 @@ def _curves(sections: Sequence[tuple[float, Section]], shows_change: bool) -> tu
             elif row.case.index == section.ranking.baseline:
                 own.append(Point(x, 0, None, row.case.fits))
         if (bound := section.ranking.bound_change if shows_change else section.ranking.bound_ns) is not None:
-            points.setdefault((BOUND, "", False), []).append(Point(x, bound))
+            name = BOUND if section.ranking.compressor == "none" else _COMPRESSED_BOUND
+            points.setdefault((name, "", False), []).append(Point(x, bound))
     return tuple(Curve(name, strategy, tuple(own), is_default)
                  for (name, strategy, is_default), own in points.items() if own)

@@ -87,7 +87,7 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
             [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
             [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)]))
     if any(section.ranking.bound_change is not None for _, section in own):
-        lines.append(Line("bound (predicted)", "", "",
+        lines.append(Line(f"bound of {own[0][1].rows[0].case.bounded_messages}", "", "predicted",
                           [*(Cell(number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
                           [Cell(number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
     based = next((section.ranking for _, section in own if section.ranking.baseline is not None), None)

@@ -164,7 +164,8 @@ def _section(ranking, cases, result):
     # A single rank sends nothing, so its cases have times but no places.
     timed = ranked or tuple(row for row in rest if time_of(row.case, simulated) is not None)
     exchange = dict.fromkeys(f"{case.topology} exchange" for case in cases if case.topology)
-    return Section(title_of(cases[0], simulated), (*facts(cases[0]), *exchange), ranking, (*ranked, *rest), timed, simulated)
+    described = (*facts(cases[0], ranking.bound_ns), *exchange)
+    return Section(title_of(cases[0], simulated), described, ranking, (*ranked, *rest), timed, simulated)
 
 
 def display_names(cases):
@@ -176,7 +177,7 @@ def display_names(cases):
     ]
 
 
-def facts(case):
+def facts(case, bound_ns=None):
     """What was trained, a text each."""
     work = case.workload
     found = []
@@ -190,8 +191,8 @@ def facts(case):
         found.append(f"forward {duration(work.forward_ns)}, backward {duration(work.backward_ns)}")
     if work.comm_ratio:
         found.append(f"ratio {work.comm_ratio:.3g} of one all-reduce to the backward pass")
-    if case.bound_ns and work.comm_ratio:
-        found.append(f"predicted bound of all schedules {duration(case.bound_ns, 4)}")
+    if bound_ns and work.comm_ratio:
+        found.append(f"predicted bound of {case.bounded_messages} {duration(bound_ns, 4)}")
     if work.times_from:
         found.append(f"layer times {work.times.replace('modelled', 'modeled') or 'from'}: {work.times_from}")
     return tuple(found)

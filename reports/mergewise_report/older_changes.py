@@ -160,7 +160,7 @@ def same_plan(a: Case, b: Case) -> bool:
     """Equal plans of two strategies have different hashes, because a hash covers the strategy's name."""
     if not (a.plan and b.plan and a.plan.groups) or (a.compressor, a.sweep) != (b.compressor, b.sweep):
         return False
-    if (a.within_optimal, a.fits) != (b.within_optimal, b.fits):
+    if (a.within_optimal, a.fits, a.gathered_dtype) != (b.within_optimal, b.fits, b.gathered_dtype):
         return False
     keys = ("groups", "group_bytes", "collectives", "schedule")
     return a.plan.hash == b.plan.hash != "" or all(getattr(a.plan, key) == getattr(b.plan, key) for key in keys)

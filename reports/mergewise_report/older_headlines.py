@@ -2,18 +2,20 @@
 """Derives the headlines of a result that stores no verdict, by the binary's rules."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from mergewise_report import metrics
 from mergewise_report.older_changes import Judge
 from mergewise_report.verdict import Change, Headline, Needs, RankedCase, Ranking, Score, ScoredStrategy
 
 _DECIDED = ("winner", "tie", "inconclusive")
+_RunnerUp = tuple[int | None, Change | None]
+_Accepts = Callable[[Needs, int], bool]  # It takes what a strategy needs, and one of its cases.
 
 
 def headline(rankings: Sequence[Ranking], scores: Sequence[Score], compressor: str, judge: Judge) -> Headline:
     if score := next((score for score in scores if (score.compressor, score.comm_ratio) == (compressor, None)), None):
-        return _of_score(score)
+        return _of_score(score, judge)
     own = [ranking for ranking in rankings if ranking.compressor == compressor and ranking.rows]
     return _of_job(own[0], any(ranking.job for ranking in rankings), judge) if len(own) == 1 else _of_jobs_led(own)
 
@@ -22,12 +24,21 @@ def _is_gain(change: Change | None) -> bool:
     return change is not None and change.verdict == "faster"
 
 
+def _runners_up(fastest_of: Callable[[_Accepts], _RunnerUp],
+                judge: Judge) -> tuple[int | None, Change | None, int | None, Change | None, int | None, Change | None]:
+    return (*fastest_of(lambda needs, _: needs <= Needs.DDP),
+            *fastest_of(lambda needs, _: needs <= Needs.OTHER_RUNTIME),
+            *fastest_of(lambda _, case: not judge.cases[case].row.half_weights))
+
+
 def _of_job(ranking: Ranking, is_one_of_several: bool, judge: Judge) -> Headline:
     def shown(row: RankedCase) -> Change | None:
         return row.change if is_one_of_several else ranking.change_in_job(row)
 
-    def fastest_with(most: Needs) -> tuple[int | None, Change | None]:
-        usable = [(row, judge.cases[row.case]) for row in ranking.rows if row.needs <= most < named.needs]
+    def fastest_of(accepts: _Accepts) -> _RunnerUp:
+        if accepts(named.needs, named.case):
+            return None, None
+        usable = [(row, judge.cases[row.case]) for row in ranking.rows if accepts(row.needs, row.case)]
         tied = [row for row, case in usable
                 if case.fits == usable[0][1].fits and judge.change(case, usable[0][1]).verdict != "slower"]
         found = _row_to_name(ranking, tied, judge) if tied else None
@@ -37,7 +48,7 @@ def _of_job(ranking: Ranking, is_one_of_several: bool, judge: Judge) -> Headline
     named = _row_to_name(ranking, leaders, judge)
     return Headline(ranking.compressor, ranking.outcome, "job", 1, 0,
                     (named.case, *(row.case for row in leaders if row is not named)), shown(named),
-                    *fastest_with(Needs.DDP), *fastest_with(Needs.OTHER_RUNTIME))
+                    *_runners_up(fastest_of, judge))
 
 
 def _row_to_name(ranking: Ranking, tied: Sequence[RankedCase], judge: Judge) -> RankedCase:
@@ -62,21 +73,23 @@ def _name_of_plan(ranking: Ranking, row: RankedCase, judge: Judge) -> int:
     return (preferred[0] if preferred else named).index
 
 
-def _of_score(score: Score) -> Headline:
+def _of_score(score: Score, judge: Judge) -> Headline:
     def to_name(rows: Sequence[ScoredStrategy]) -> ScoredStrategy:
         baseline = next((row for row in rows if row.change is None), None)
         fallback = baseline if baseline and score.outcome in _DECIDED else rows[0]
         return next((row for row in rows if _is_gain(row.change)), fallback)
 
-    def fastest_with(most: Needs) -> tuple[int | None, Change | None]:
-        usable = [row for row in score.rows if row.needs <= most < named.needs]
+    def fastest_of(accepts: _Accepts) -> _RunnerUp:
+        if accepts(named.needs, named.cases[0]):
+            return None, None
+        usable = [row for row in score.rows if accepts(row.needs, row.cases[0])]
         return (to_name(usable).cases[0], to_name(usable).change) if usable else (None, None)
 
     leaders = [row for row in score.rows if row.leads]
     named = to_name(leaders)
     return Headline(score.compressor, score.outcome, "score", len(score.rankings), 0,
                     (named.cases[0], *(row.cases[0] for row in leaders if row is not named)), named.change,
-                    *fastest_with(Needs.DDP), *fastest_with(Needs.OTHER_RUNTIME))
+                    *_runners_up(fastest_of, judge))
 
 
 def _of_jobs_led(rankings: Sequence[Ranking]) -> Headline:

@@ -63,7 +63,7 @@ def _ranking(number: int, cases: list[Case], baseline: Case | None, job_baseline
             noisy))
     return Ranking(number, cases[0].compressor, tuple(case.index for case in cases), outcome,
                    baseline.index if baseline else None, job_baseline.index if job_baseline else None,
-                   next(filter(None, (_bound(case, judge) for case, _ in ordered)), None),
+                   next(filter(None, (_bound(case, judge) for case, _ in ordered if not case.gathered_dtype)), None),
                    _bound_change(baseline, judge) if baseline else None, tuple(rows))
 
 

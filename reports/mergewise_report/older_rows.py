@@ -39,8 +39,8 @@ def derived_rows(launches: Sequence[Sequence[Case]], simulated: bool) -> tuple[C
         swept = _swept(case, namesakes[metrics.job_of(case), case.compressor, case.strategy])
         is_command = case.strategy.lower().replace("-", "_") in _SHARED_NAMES and not case.options
         kin = compressors.get(case.compressor_id, {})
-        rows.append(replace(row, label=label_of(case.strategy + " (command)" * is_command, swept),
-                            is_default=_is_default(case), replaces_built_in=is_command,
+        label = label_of(case.strategy + " (command)" * is_command, swept) + " (extended)" * _is_extended(case)
+        rows.append(replace(row, label=label, is_default=_is_default(case), replaces_built_in=is_command,
                             swept=swept | differing(kin.get(case.compressor, {}), kin.values())))
     return tuple(rows)
 
@@ -50,6 +50,12 @@ def _is_default(case: Case) -> bool:
     implied = set() if case.named_options is None else {"find_unused_parameters"} - case.named_options.keys()
     return case.strategy == "ddp" and all(own in _DDP_DEFAULTS.get(key, ()) or key in implied
                                           for key, own in case.options.items())
+
+
+def _is_extended(case: Case) -> bool:
+    if case.strategy == "mg_wfbp":
+        return case.options.get("min_elements") == "tuned"
+    return case.strategy == "mergecomp" and case.options.get("max_groups", 2) not in (1, 2)
 
 
 def _as_in_pytorch(case: Case) -> dict[str, Any]:
@@ -76,7 +82,11 @@ def _swept(case: Case, namesakes: Sequence[Case]) -> dict[str, object]:
     # A config may spell one cap in two ways, and its cases still need two labels.
     if any(options == own and other.options != case.options for other, options in zip(namesakes, shown, strict=True)):
         return differing(case.options, [other.options for other in namesakes])
-    return dict(sorted((differing(own, shown) | {key: own[key] for key in own.keys() & {"bucket_cap_mb"}}).items()))
+    always = {key: own[key] for key in own.keys() & {"bucket_cap_mb", "param_dtype"} if own[key] != "fp32"}
+    swept = differing(own, shown) | always
+    if not swept and case.strategy == "ddp":  # The bare label always means PyTorch's default.
+        swept = {key: value for key, value in own.items() if value not in _DDP_DEFAULTS.get(key, ())[:1]}
+    return dict(sorted(swept.items()))
 
 
 def _needs(case: Case) -> Needs | None:
@@ -139,6 +149,7 @@ def _unlabeled(same: Sequence[Case], simulated: bool) -> CaseRow:
         needs=max((needs for case in same if (needs := _needs(case)) is not None), default=None),
         hidden=_mean([_hidden(case, simulated) for case in same]),
         compute_slowdown=_mean([_slowdown(case) for case in same]),
+        half_weights=same[0].workload.grad_dtype == "fp32" and same[0].gathered_dtype in ("bf16", "fp16"),
         missed_ratio=_missed_ratio(same),
         link_slowed_by=_mean_factor([link.factor if (link := case.workload.slowed_link) else None for case in same]),
         time_scale=_mean_factor([case.workload.time_scale for case in same]))

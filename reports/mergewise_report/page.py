@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 
 from mergewise_report import advice, advice_view, buckets, compression, conditions, doubts, exposure, fields, gpu, headlines, jobs, matrix_view, metrics, overlap, ranking_view, side_by_side, simulation, slow_hosts, strategy_descriptions, tables, units, untimed, words
+from mergewise_report.cluster_view import cluster_tables
 from mergewise_report.exposure import Table
 from mergewise_report.figures import advised_step, bars, canvas, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, sweep_panels, time_against_memory, timeline
 from mergewise_report.job_sweeps import job_sweeps
@@ -104,6 +105,7 @@ class RunView:
     groups: dict = field(default_factory=dict)  # metrics.job_of() -> SettingView
     headline: headlines.Sentences = headlines.Sentences()
     matrices: list = field(default_factory=list)  # (matrix_view.Matrix, its headlines.Sentences unless the page has them)
+    clusters: list = field(default_factory=list)
     launches: str = ""
     panels: dict = field(default_factory=dict)  # swept value -> (drawings, how many are left out)
     conditions: str = ""
@@ -179,6 +181,7 @@ def _run(whole, ident, left, errors, exported=False):
         gains_most=next(iter(_by_saving(advised)), None),
         overview=_overview(settings, ident, result) if exported else None,
         headline=headline,
+        clusters=cluster_tables(whole),
         matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)) == headline else own)
                   for matrix, stored in matrices],
         launches=ranking_view.launches_note(whole),

@@ -40,6 +40,7 @@ class Bound:
     step: str
     change: str
     against: str  # It has the predicted step of the baseline, if the other changes are against a measured one.
+    messages: str
 
 
 @dataclass(frozen=True)
@@ -97,7 +98,7 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
         # A measured step has costs that the bound leaves out, so the verdict compares two predictions.
         base = None if change is None or change <= -1 or result.simulated else ranking.bound_ns / (1 + change)
         return Bound(100 * ranking.bound_ns / end, duration(ranking.bound_ns, 4, unit), change_text(change),
-                     duration(base, 4, unit) if base else "")
+                     duration(base, 4, unit) if base else "", section.rows[0].case.bounded_messages)
 
     return RankingView(
         _against(based, result),

@@ -164,6 +164,7 @@ class Case:
     sent_bytes: float | None = None
     compression_ns: float | None = None  # A simulation predicts this time for compression.
     bound_ns: float | None = None  # No plan of these messages is predicted to be faster.
+    gathered_dtype: str = ""  # Its plan gathers shards in this type, so the bound does not hold for it.
     # These two only serve to make the row of an older result.
     updates_by_bucket: bool = False
     tuned: dict[str, Any] = field(default_factory=dict)
@@ -202,8 +203,13 @@ class Case:
 
     @property
     def is_ranked(self) -> bool:
-        """False if the case fits into memory only with communication that its time leaves out."""
-        return "gather_not_counted" not in self.flags
+        """False if the case's time leaves out communication that it needs, or if its job lacks mixed precision."""
+        return {"gather_not_counted", "needs_mixed_precision"}.isdisjoint(self.flags)
+
+    @property
+    def bounded_messages(self) -> str:
+        """What the bound of the case's job and compressor holds for."""
+        return f"{self.workload.grad_dtype} all-reduces" if self.compressor == "none" else f"{self.compressor} messages"
 
 
 @dataclass(frozen=True)

@@ -128,6 +128,7 @@ def _case(node):
         optimal_ns=node["optimal_ns"].number(),
         gap=node["gap"].number(),
         compression_ns=node.get("compression_ns").number(),
+        gathered_dtype=node.get("gathered_dtype").text(),
         bound_ns=node.get("bound_ns").number(),
         updates_by_bucket=node.get("updates_by_bucket").flag() or node["strategy"].text() in _NEXT_FORWARD,
         prediction_error=node["prediction_error"].number(),

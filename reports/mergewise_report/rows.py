@@ -33,6 +33,7 @@ class CaseRow:
     time_scale: float | None = None
     missed_ratio: float | None = None  # Its job had this ratio, which is over a tenth off the requested one.
     compute_slowdown: float | None = None
+    half_weights: bool = False  # It sums fp32 gradients, but gathers its weights in 16 bits.
 
     @property
     def swept_text(self) -> str:

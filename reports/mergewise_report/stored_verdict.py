@@ -11,10 +11,14 @@ from mergewise_report.rows import STATUSES, CaseRow
 from mergewise_report.verdict import (
     BASES,
     CAUSES,
+    ENTRY_KINDS,
     HEADLINE_BASES,
     ORDERINGS,
     OUTCOMES,
     Change,
+    ChangePair,
+    ClusterEntry,
+    ClusterRanking,
     GainCause,
     Headline,
     Needs,
@@ -41,7 +45,8 @@ def verdict_from(node: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
     ranked = {row.case for ranking in rankings for row in ranking.rows}
     return Verdict(basis, _count(node["launches"]), rankings,
                    tuple(_score(item, rankings, cases) for item in node["scores"].items()),
-                   tuple(_headline(item, ranked) for item in node["headlines"].items()))
+                   tuple(_headline(item, ranked) for item in node["headlines"].items()),
+                   tuple(_cluster(item, timed, len(cases)) for item in node.get("clusters").items()))
 
 
 def rows_from(verdict: Node, count: int) -> tuple[CaseRow, ...]:
@@ -69,6 +74,7 @@ def _case_row(node: Node) -> CaseRow:
         hidden=node["hidden"].number(),
         link_slowed_by=node["link_slowed_by"].number(),
         time_scale=node["time_scale"].number(),
+        half_weights=node.get("half_weights").flag(),
         missed_ratio=node.get("missed_ratio").number(),
         compute_slowdown=node.get("compute_slowdown").number(),
     )
@@ -173,7 +179,39 @@ def _headline(node: Node, ranked: set[int]) -> Headline:
         for_ddp_change=_change(node["for_ddp_change"]),
         for_clipping=_optional_case(node.get("for_clipping"), ranked),
         for_clipping_change=_change(node.get("for_clipping_change")),
+        for_fp32=_optional_case(node.get("for_fp32"), ranked),
+        for_fp32_change=_change(node.get("for_fp32_change")),
     )
+
+
+def _cluster(node: Node, timed: set[int], count: int) -> ClusterRanking:
+    baselines = tuple(_case(item, timed, "a timed case") for item in node["baselines"].items())
+    return ClusterRanking(
+        title=node["title"].required_text(),
+        baselines=baselines,
+        rows=tuple(_cluster_entry(item, len(baselines), count) for item in node["rows"].items()),
+        conclusion=tuple(item.required_text() for item in node["conclusion"].items()),
+        notes=tuple(item.required_text() for item in node["notes"].items()),
+    )
+
+
+def _cluster_entry(node: Node, jobs: int, count: int) -> ClusterEntry:
+    changes = node["changes"].items()
+    if len(changes) != jobs:
+        node["changes"].fail(f"has {len(changes)} changes, expected one for each of the {jobs} jobs; {_REMEDY}")
+    return ClusterEntry(
+        label=node["label"].required_text(),
+        kind=_choice(node["kind"], ENTRY_KINDS),
+        place=None if node["place"].is_null() else _count(node["place"]),
+        needs=_needs(node, ()),
+        cases=tuple(item.index(count, "cases") for item in node["cases"].items()),
+        changes=tuple(map(_change_pair, changes)),
+        score=_change_pair(node["score"]),
+    )
+
+
+def _change_pair(node: Node) -> ChangePair:
+    return ChangePair(_fraction(node["with_slowdown"]), _fraction(node["without_slowdown"]))
 
 
 def _change(node: Node) -> Change | None:

@@ -14,6 +14,7 @@ OUTCOMES = ("winner", "tie", "inconclusive", "too_few_samples", "alone", "unrank
 ORDERINGS = ("faster", "slower", "no_difference", "inconclusive", "too_few_samples")
 CAUSES = ("communication", "overlap", "compute")
 HEADLINE_BASES = ("job", "score", "jobs_led")
+ENTRY_KINDS = ("placed", "needs_mixed_precision", "lossy")
 
 
 class Needs(IntEnum):
@@ -132,6 +133,38 @@ class Headline:
     for_ddp_change: Change | None
     for_clipping: int | None = None  # It is the fastest case that can clip, if the first leader cannot.
     for_clipping_change: Change | None = None
+    for_fp32: int | None = None  # It is the fastest case without 16-bit weights, if the first leader has them.
+    for_fp32_change: Change | None = None
+
+
+@dataclass(frozen=True)
+class ChangePair:
+    """A predicted change against DDP's default, with and without the assumed slowdown of compute."""
+
+    with_slowdown: float
+    without_slowdown: float
+
+
+@dataclass(frozen=True)
+class ClusterEntry:
+    label: str
+    kind: str  # one of ENTRY_KINDS
+    place: int | None
+    needs: Needs
+    cases: tuple[int, ...]  # This and the changes have one item for each of ClusterRanking.baselines.
+    changes: tuple[ChangePair, ...]
+    score: ChangePair
+
+
+@dataclass(frozen=True)
+class ClusterRanking:
+    """The predicted ranking of a config's strategies on one cluster."""
+
+    title: str
+    baselines: tuple[int, ...]  # DDP's default in each scored job
+    rows: tuple[ClusterEntry, ...]
+    conclusion: tuple[str, ...]
+    notes: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -141,6 +174,7 @@ class Verdict:
     rankings: tuple[Ranking, ...]  # Each case belongs to exactly one.
     scores: tuple[Score, ...]
     headlines: tuple[Headline, ...]
+    clusters: tuple[ClusterRanking, ...] = ()
 
     @cached_property
     def has_several_jobs(self) -> bool:

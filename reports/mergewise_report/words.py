@@ -30,6 +30,7 @@ FLAGS = {
     "search_limit": "its search for the optimum reached its limit",
     "plan_sensitive": "plan depends on uncertain costs",
     "zero_waits_left_out": "ZeRO's waits and its all-gather are left out",
+    "needs_mixed_precision": "not ranked, because 16-bit weights need mixed precision",
     "gather_not_counted": "not ranked, because its time leaves out the all-gather",
     "exceeds_memory": "does not fit into the GPU's memory",
 }

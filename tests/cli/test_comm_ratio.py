@@ -131,7 +131,7 @@ def test_a_wrong_ratio_is_refused_with_its_place(program, with_ratio, ratio):
 @pytest.mark.parametrize("flags", [(), ("--device", "cuda", "--ranks", 1), ("--device", "cuda", "--ranks", 8)])
 def test_the_standard_config_runs_real_layers_only_on_gpus(program, flags):
     dry = program.json("run", "standard", "--dry-run", "--json", *flags)
-    assert (dry["cases"], "link" in dry["config"]) == (156, 8 not in flags)
+    assert (dry["cases"], "link" in dry["config"]) == (180, 8 not in flags)
     assert dry["config"]["compute"]["mode"] == ("gemm" if flags else "timed")
 
 
@@ -156,7 +156,8 @@ def test_a_ratio_job_without_a_batch_has_32_unless_its_shapes_are_fixed(program,
     assert batches("simulate", "--model", model, "--cluster", "ethernet_10g", "--ranks", 2, *ratio) == {batch}
     for command in "run", "simulate":
         assert batches(command, config(comm_ratio=1)) == {batch}
-        assert batches(command, config(batch=2), "--model", model, *ratio) == {batch}
+        assert batches(command, config(model="vgg11", batch=2), "--model", model, *ratio) == {batch}
+        assert batches(command, config(batch=2), "--model", model, *ratio) == {2}
         assert batches(command, config(batch=2), *ratio) == {2}
         if model != "resnet18":  # A built-in model needs a batch or a ratio in its entry.
             assert batches(command, config(), *ratio) == {batch}

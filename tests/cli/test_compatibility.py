@@ -131,6 +131,7 @@ def test_verdicts_ordered_plans_and_run_ids_are_read_as_stored(program: Any, tmp
 def without_rows(verdict: dict[str, Any]) -> dict[str, Any]:
     """Later releases add keys, and may add up a mean in another order."""
     kept = {key: verdict[key] for key in ("basis", "launches", "rankings", "scores", "headlines")}
+    kept["headlines"] = [{"for_fp32": None, "for_fp32_change": None} | headline for headline in kept["headlines"]]
     return dict(json.loads(json.dumps(kept), parse_float=lambda text: float(f"{float(text):.9g}")))
 
 

@@ -89,7 +89,7 @@ def test_cluster_has_five_models_on_all_gpus_within_minutes(program):
     assert found["config"]["compute"].items() >= {"precision": "mixed", "priority": "equal"}.items()
     on_cpus = dry(program, "cluster", "--device", "cpu", "--compressor", "none")
     assert on_cpus["config"]["compute"]["precision"] == "fp32"
-    assert (found["config"]["device"], found["config"]["ranks"], found["cases"]) == ("cuda", [16], 189)
+    assert (found["config"]["device"], found["config"]["ranks"], found["cases"]) == ("cuda", [16], 216)
     assert found["longest_ns"] <= 20 * 60e9 and found["memory_bytes"] < 8 << 30
     done = program.run("run", "cluster")
     assert done.returncode == 2 and "no GPU can be used" in done.stderr

@@ -77,7 +77,7 @@ def test_the_readme_has_the_scores_of_the_results():
         results = {row[head]: row for head in heads for row in table(head)}
         for row in shown:
             name = next(iter(row.values())).removesuffix(", predicted")
-            for column in (column for column in row if "ratio" in column and name != "the bound"):
+            for column in (column for column in row if "ratio" in column and not name.startswith("the bound")):
                 assert row[column] == change(results[name][column]), (name, column)
 
 

@@ -96,7 +96,7 @@ def test_the_plan_of_fsdp_lists_what_is_sent(program):
     ("fsdp", "needs reshard_after_forward=false, prefetch=all and reduce_scatter_buffers=all"),
     ({"fsdp": {**NEVER_WAITING, "shard_ranks": 1}}, "needs shard_ranks=all"),
     ({"fsdp": {**NEVER_WAITING, "reduce_dtype": "bf16"}}, "needs reduce_dtype=auto"),
-    ({"megatron": {"distributed_optimizer": True, "param_dtype": "bf16"}}, "takes no param_dtype")])
+    ({"megatron": {"param_dtype": "bf16"}}, "only with distributed_optimizer=true")])
 def test_other_settings_stay_predictions(program, make_config, strategy, why):
     done = program.run("run", make_config(strategies=[strategy]))
     assert done.returncode == 2 and why in " ".join(done.stderr.split())
@@ -117,6 +117,22 @@ def test_fsdp_without_stalls_is_verified_and_repeated(program, make_config, buff
         assert case["needs"] == "other_runtime"
     spans = first["cases"][0]["spans"]
     assert [span["group"] for span in spans if span["activity"] == "transfer" and span["rank"] == 0] == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize(("dtype", "keys"), [("bf16", {"ranks": [3]}), ("fp16", {"buffers": "copy"}),
+                                             ("bf16", {"link": {"a_us": 50, "gbps": 1}})], ids=str)
+def test_half_weights_are_verified_labeled_and_repeated(program, make_config, dtype, keys):
+    sharded = {"distributed_optimizer": True, "bucket_size": 1000}
+    config = make_config(iterations=FEW, **keys, strategies=[
+        "ddp", {"megatron": sharded}, {"megatron": {**sharded, "param_dtype": dtype}},
+        {"fsdp": {**NEVER_WAITING, "param_dtype": dtype}}])
+    for result in (program.json("run", config, "--json"), program.json("run", "out/small", "--json")):
+        validator("result").validate(result)
+        cases, rows = result["cases"], result["verdict"]["rows"]
+        assert [(case["verified"], case.get("gathered_dtype")) for case in cases[2:]] == [(True, dtype)] * 2
+        assert [row["half_weights"] for row in rows] == [dtype in row["label"] for row in rows] == [0, 0, 1, 1]
+        assert cases[2]["plan"]["groups"] == cases[1]["plan"]["groups"]
+        assert cases[2]["samples_ns"] != cases[1]["samples_ns"], "equal buckets are not the same plan"
 
 
 def test_accumulation_skips_only_fsdp(program, make_config):

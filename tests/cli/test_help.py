@@ -199,7 +199,7 @@ def test_a_typo_gets_a_hint_and_the_usage(program, words, hint):
     ("import timing", "unknown command 'timing', did you mean 'timings'? Valid: "),
     ("history", "expected a command: add, list, "), ("import", "expected a command: torch-trace, "),
     ("history --json list", "--json: put it after `mergewise history list`"),
-    ("simulate suite --grad-dtype bf16", "--grad-dtype"), ("simulate llama_3_8b", "write --model llama_3_8b")])
+    ("simulate suite --ranks 2", "--gpu"), ("simulate llama_3_8b", "write --model llama_3_8b")])
 def test_wrong_usage_says_what_to_do(program, words, message):
     code, said = call(program, words.split())
     assert code == 2 and message in said.splitlines()[0]

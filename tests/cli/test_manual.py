@@ -222,5 +222,5 @@ def test_the_example_jobs_get_advice(program: Program, tmp_path: Path, page: str
     jobs = re.findall(r"(?m)^mergewise (simulate .*)", (ROOT / page).read_text().replace("\\\n", ""))
     assert jobs
     for job in jobs:
-        (setting,) = program.json(*job.split(), "--no-report", "--out", tmp_path, "--json")["advice"]["settings"]
-        assert setting["advised"] is not None, job
+        settings = program.json(*job.split(), "--no-report", "--out", tmp_path, "--json")["advice"]["settings"]
+        assert settings and all(setting["advised"] is not None for setting in settings), job

@@ -53,8 +53,9 @@ def outline(ranges, depth=0):
 
 def iterations_of(events, plan):
     """The outlines of a strategy's iterations, each different one once."""
-    found = [outline(inside) for text, _, inside in ranges_of(events, "mw-compute")
-             if text.startswith(f"iteration of {plan},")]
+    outermost = ranges_of(events, "mw-compute")
+    timed = [one for text, _, inside in outermost if text.startswith("step of ") for one in inside]
+    found = [outline(inside) for text, _, inside in outermost + timed if text.startswith(f"iteration of {plan},")]
     assert found
     return [list(once) for once in {tuple(lines) for lines in found}]
 
@@ -116,3 +117,12 @@ def test_every_iteration_lies_in_a_block_that_names_its_case_and_phase(profiled,
     assert [count for name, count in iterations.items() if name.endswith("measurement")] == [4] * 12
     last = json.loads((tmp_path / "out/result.json").read_text())["cases"][-1]
     assert iterations["small, batch 2, 2 ranks, mergecomp, int8, warm-up"] == len(last["warmup_ns"])
+
+
+def test_only_the_timed_steps_have_a_range_with_their_case(profiled, make_config, tmp_path):
+    ranks = profiled(make_config(strategies=["ddp", "dear", "mergecomp"], iterations={"block": 2, "max": 4}), "groups")
+    cases = json.loads((tmp_path / "out/result.json").read_text())["cases"]
+    assert len(ranks) == 2
+    for events in ranks:
+        steps = Counter(text for text, _, _ in ranges_of(events, "mw-compute") if text.startswith("step of "))
+        assert steps == {f"step of small, batch 2, {case['strategy']}, none": len(case["samples_ns"]) for case in cases}

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/overlap.sql on databases made by hand, and on an export of the real Nsight Systems."""
 
+import csv
 import json
 import os
-import shutil
 import sqlite3
 import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
-from needs import need_nvtx_recorder
+from needs import installed_nsys, need_nvtx_recorder
 from processes import ROOT, result_of
 
 # As Nsight Systems exports them, but for the columns that the query does not read.
@@ -101,12 +101,8 @@ def test_a_collective_on_the_copy_engines_counts() -> None:
 
 @pytest.fixture
 def nsys(program: Any) -> str:
-    """conda-forge has it only inside Nsight Compute."""
     need_nvtx_recorder(program.path)
-    if installed := shutil.which("nsys"):
-        return installed
-    subprocess.run([ROOT / "ci/conda.sh", ROOT / "build/nsys-env", ROOT / "ci/support/environment-nsys.yml"], check=True)
-    return str(next(ROOT.glob("build/nsys-env/nsight-compute*/host/target-linux-*/nsys")))
+    return installed_nsys()
 
 
 @pytest.mark.nightly
@@ -129,3 +125,22 @@ def test_a_real_profile_names_each_case_and_phase(program: Any, make_config: Any
     found = json.loads(done.stdout)["cases"]
     assert {case["name"]: case["ranks"] * case["iterations"] for case in found} == cases
     assert all(0 < case["exposed_ns"] <= case["busy_ns"] < case["step_ns"] for case in found)
+
+
+@pytest.mark.nightly
+def test_nsys_stats_gives_the_median_of_each_case(program: Any, nsys: str, tmp_path: Path) -> None:
+    """Both sides time the same steps, so the machine's speed does not matter."""
+    subprocess.run([nsys, "profile", "--trace=nvtx", "--sample=none", "--cpuctxsw=none", "--output=run", program.path,
+                    "run", "standard", "--model", "resnet50,densenet121", "--comm-ratio", "2", "--strategy",
+                    "ddp,single,priority,deferred_gather", "--out", "out", "--nvtx", "groups"],
+                   cwd=tmp_path, check=True, timeout=900)
+    subprocess.run([nsys, "stats", "--report=nvtx_sum", "--format=csv", "--output=stats", "run.nsys-rep"], cwd=tmp_path,
+                   check=True, timeout=600)
+    rows = csv.DictReader((tmp_path / "stats_nvtx_sum.csv").read_text().splitlines())
+    medians = {row["Range"]: float(row["Med (ns)"]) for row in rows if "step of " in row["Range"]}
+    cases = result_of(tmp_path / "out")["cases"]
+    assert len(medians) == len(cases) == 8
+    for case in cases:
+        (name,) = (name for name in medians if case["workload"]["name"] in name and f" {case['strategy']}," in name)
+        print(f"{name}: {medians[name] / 1e6:.2f} ms, and {case['summary']['median_ns'] / 1e6:.2f} ms in the result")
+        assert medians[name] == pytest.approx(case["summary"]["median_ns"], rel=0.03)

@@ -107,3 +107,34 @@ def test_a_wrong_word_is_answered_with_the_right_one(program, command, said):
     Path("unet.yaml").write_text(
         "schema: mergewise/model/1\nname: unet\ntensors: [{name: a, bytes: 4, backward_us: 1}]\n")
     assert said in run(program, command, 2).stderr
+
+
+@pytest.mark.parametrize("job", [JOB, JOB.replace("gbps 10", "gbps 100 --gpus-per-node 8")])
+@pytest.mark.parametrize("present", ["1ms", "100ms"])
+def test_an_advised_cycle_still_gains_when_it_is_a_little_off(program, job, present):
+    _, setting = simulated(program, f"{job} --strategy horovod --option cycle_ns={present}")
+    if setting["outcome"] == "keep":
+        assert present == "1ms" and "5 % off" in setting["action"]
+        return
+    options = setting["candidates"][setting["advised"]]["options"]
+    for factor in (0.95, 1.05):
+        near = options | {"cycle_ns": round(factor * options["cycle_ns"])}
+        flags = " ".join(f"--option {name}={value}" for name, value in near.items())
+        cases, _ = simulated(program, f"{job} --strategy horovod {flags}")
+        assert cases[0]["predicted_ns"] < step(setting, "baseline")
+
+
+def test_horovods_conclusion_has_the_step_with_a_stated_compressor(program):
+    (case,), setting = simulated(program, JOB.replace("gbps 10", "gbps 2") + " --strategy horovod --compressor fp16")
+    assert f"With the lossy fp16, your setting takes {case['predicted_ns'] / 1e6:.0f} ms" in setting["headline"]
+
+
+@pytest.mark.parametrize(("flags", "dtype"), [
+    ("--arithmetic bf16", "bf16"), ("--arithmetic fp16", "fp16"), ("--arithmetic fp32", "fp32"),
+    ("--arithmetic bf16 --grad-dtype fp32", "fp32")])
+def test_deepspeed_reduces_in_the_type_of_its_arithmetic(program, flags, dtype):
+    job = f"{JOB.replace('v100', 'a100')} {flags} --strategy deepspeed"
+    (case,), _ = simulated(program, job)
+    assert case["workload"].get("grad_dtype", "fp32") == dtype
+    assert json.loads(run(program, f"plan {job} --json").stdout)["iteration_ns"] == pytest.approx(case["predicted_ns"])
+    assert ("communication_data_type" in run(program, f"simulate {job},ddp").stderr) == (dtype != "fp32")

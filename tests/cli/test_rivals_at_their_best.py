@@ -21,7 +21,7 @@ NO_RIVALS = {
     **dict.fromkeys(["ddp", "wfbp", "single"], "It is a baseline, which shows what happens without tuning."),
     **dict.fromkeys(["optimal", "robust", "priority", "deferred_gather"], "It is one of our own planners."),
 }
-SAME_TYPE = "All entrants move fp32, and any of them would gain from half the bytes."
+SAME_TYPE = "The first entries move only fp32, and 16-bit weights have entries of their own."
 EXCEPTIONS = {
     ("megatron", "param_dtype"): SAME_TYPE,
     ("fsdp", "param_dtype"): SAME_TYPE,
@@ -40,9 +40,9 @@ def _in_a_directory_of_its_own(tmp_path, monkeypatch):
 
 
 def entries_of(config):
-    """Returns the options with which each strategy enters."""
+    """Returns the options of each strategy's first entry."""
     entries = [{entry: {}} if isinstance(entry, str) else entry for entry in config["strategies"]]
-    return {name: options for entry in entries for name, options in entry.items()}
+    return {name: options for entry in reversed(entries) for name, options in entry.items()}
 
 
 def scores_of(program, config, strategy, options):
@@ -108,3 +108,9 @@ def test_no_option_escapes_because_its_values_are_refused(program, name):
 def test_a_rival_below_its_best_is_found(program):
     config = program.json("simulate", "standard", "--model", "resnet50", "--json")["config"]
     assert gains_of(program, config, "dear", {"cap_bytes": "tuned"})["prefetch", "all"] > 1
+
+
+def test_the_entries_with_half_weights_differ_in_nothing_else(program):
+    config = program.json("run", "standard", "--dry-run", "--json")["config"]
+    first = entries_of(config)
+    assert config["strategies"][-2:] == [{name: first[name] | {"param_dtype": "bf16"}} for name in ("megatron", "fsdp")]

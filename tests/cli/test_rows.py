@@ -133,3 +133,26 @@ def test_the_advice_calls_a_swept_cap_by_its_label(program: Any, tmp_path: Path)
     (tmp_path / "result.json").write_text(json.dumps(result | {"advice": None}))
     text = " ".join(program.run("diagnose", tmp_path / "result.json", "--advice").stdout.split())
     assert "The buckets are those of `ddp bucket_cap_mb=0.25`." in text
+
+
+@pytest.mark.parametrize(("options", "label"), [({"caps": [0.5, 5]}, "ddp caps=0.5,5"), ({"cap_bytes": 400}, "ddp cap_bytes=400"),
+                                                ({"unit": "layer"}, "ddp unit=layer")])
+def test_only_the_default_is_labeled_ddp(program, make_config, tmp_path, options, label):
+    config = make_config(strategies=[{"ddp": options}], link={"a_us": 50, "gbps": 1})
+    assert program.json("simulate", config, "--json", "-o", tmp_path / "out")["verdict"]["rows"][0]["label"] == label
+
+
+def test_an_undecided_sweep_names_the_cap(program, make_config, tmp_path):
+    config = make_config(tensors=[(400_000, 0.1)] * 3, iterations={"block": 1, "max": 3})
+    result = program.json("run", config, "--bucket-cap-mb", 0.25, "--json", "-o", tmp_path / "out")
+    assert result["advice"]["headline"].startswith("Undecided: `ddp bucket_cap_mb=0.25` was")
+
+
+def test_the_tables_give_the_ratio_that_a_job_reached(program, make_config, tmp_path):
+    config = make_config(strategies=["ddp"], link={"a_us": 500, "gbps": 1}, iterations={"block": 1, "max": 1})
+    result = program.json("run", config, "--comm-ratio", 1, "--json", "-o", tmp_path / "out")
+    result["cases"][0]["workload"]["comm_ratio"] = 1.62
+    (tmp_path / "out/result.json").write_text(json.dumps(result))
+    assert "a ratio of 1.62" in program.run("report", tmp_path / "out", "--format", "markdown").stdout
+    (row,) = csv.DictReader(program.run("report", tmp_path / "out", "--format", "csv").stdout.splitlines())
+    assert (row["requested_comm_ratio"], row["comm_ratio"]) == ("1", "1.62")

@@ -64,7 +64,7 @@ def test_plan_gives_the_measured_plan_of_one_job(program: Any, swept: tuple[Path
 
 
 @pytest.mark.parametrize(("flags", "cases"), [
-    (("standard",), 3 * 13), (("--strategy", "ddp,xla", "--option", "threshold_bytes=1MiB,2MiB"), 3),
+    (("standard",), 3 * 15), (("--strategy", "ddp,xla", "--option", "threshold_bytes=1MiB,2MiB"), 3),
     (("--bucket-cap-mb", "1,5", "--ranks", "2,4"), 6), (("--strategy", "ddp", "--option", "bucket_cap_mb=1,5"), 1),
     (("--strategy", "ddp", "--model", "resnet18"), 2)])
 def test_lists_multiply_the_cases(program: Any, tmp_path: Path, flags: tuple[str, ...], cases: int) -> None:

@@ -72,7 +72,7 @@ def test_files_work_as_model_and_cluster_and_are_not_overwritten(program):
 
 @pytest.mark.parametrize(("words", "said"), [
     (["simulate"], "CONFIG is required, or else --model"), (["plan"], "--profile is required, or else --model"),
-    (["simulate", "suite", "--ranks", "8"], "expected either CONFIG or the flags"),
+    (["simulate", "suite", "--ranks", "8"], "--gpu or --cluster is missing"),
     (["plan", "--profile", "p.json", *FLAGS], "expected either --profile or the flags"),
     (["simulate", *flags(cluster="")], "--cluster is missing"),
     (["simulate", *flags(ranks="8,8")], "--ranks: '8' is given twice"),

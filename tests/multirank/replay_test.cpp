@@ -60,6 +60,10 @@ std::vector<MergePlan> replayable_plans(const TimeModel& model) {
     if (strategy->replayable()) plans.push_back(strategy->plan(model, options_for(*strategy)));
   }
   plans.push_back(plan_with_deferred_gathers("with a norm", {1, 4, 7, 10}, {0, 2}));
+  plans.push_back(make_strategy("megatron")
+                      ->plan(model, Options({{"distributed_optimizer", "true"},
+                                             {"bucket_size", std::int64_t{5000}},
+                                             {"param_dtype", "bf16"}})));
   return plans;
 }
 

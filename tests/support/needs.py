@@ -3,6 +3,8 @@
 
 import os
 import re
+import shutil
+import subprocess
 from pathlib import Path
 from typing import NoReturn
 
@@ -44,6 +46,15 @@ def need_nvtx_recorder(program: Path) -> Path:
     if not (cache.is_file() and re.search(r"(?m)^MERGEWISE_NVTX_INCLUDE:\w+=OFF$", cache.read_text())):
         skip_or_fail(f"there is no {recorder}: run ci/setup.sh, and build again")
     pytest.skip("this build leaves the NVTX ranges out")
+
+
+def installed_nsys() -> str:
+    """Returns Nsight Systems, which it installs if needed. conda-forge has it only inside Nsight Compute."""
+    if installed := shutil.which("nsys"):
+        return installed
+    root = Path(__file__).resolve().parents[2]
+    subprocess.run([root / "ci/conda.sh", root / "build/nsys-env", root / "ci/support/environment-nsys.yml"], check=True)
+    return str(next(root.glob("build/nsys-env/nsight-compute*/host/target-linux-*/nsys")))
 
 
 def reference_or_skip(*files: str) -> Path:

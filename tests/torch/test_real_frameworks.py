@@ -30,6 +30,9 @@ SETTINGS = {
     "fsdp": ("fsdp", {}),
     "fsdp kept": ("fsdp", KEPT),
     "fsdp tuned": ("fsdp", {**AT_ITS_BEST, "unit_bytes": "tuned"}),
+    "distributed optimizer bf16": ("megatron", {"distributed_optimizer": True, "bucket_size": "tuned",
+                                                "param_dtype": "bf16"}),
+    "fsdp bf16": ("fsdp", {**AT_ITS_BEST, "unit_bytes": "tuned", "param_dtype": "bf16"}),
 }
 OTHER_SETTINGS = {
     "wide padding": ("megatron", {"distributed_optimizer": True, "bucket_size": 2_000_000,
@@ -37,6 +40,9 @@ OTHER_SETTINGS = {
     "fsdp with blocks": ("fsdp", AT_ITS_BEST),
     "fsdp with two buffers": ("fsdp", {"reduce_scatter_buffers": 2, "unit_bytes": 6_000_000}),
     "fsdp that prefetches and reshards": ("fsdp", {"prefetch": "all"}),
+    "distributed optimizer fp16": ("megatron", {"distributed_optimizer": True, "bucket_size": 2_000_000,
+                                                "param_dtype": "fp16"}),
+    "fsdp fp16": ("fsdp", {**AT_ITS_BEST, "param_dtype": "fp16"}),
 }
 
 
@@ -58,6 +64,8 @@ def planned_collectives(plan, profile):
              for send in plan["sends"]]
     reductions = [send for send in sends if send[0] != "all_gather"]
     gathers = sends[len(reductions):]
+    if plan.get("gather_dtype") in ("bf16", "fp16"):
+        gathers = [[kind, size // 2] for kind, size in gathers]
     if plan.get("zero_waits"):
         return reductions * profile.get("accumulation", 1) + gathers
     return gathers + reductions  # Megatron gathers at the start of its next step.
@@ -103,7 +111,7 @@ def test_two_ranks(tmp_path, model, ratio, setting):
 
 
 @pytest.mark.parametrize("setting", ["ddp", "megatron exported", "distributed optimizer exported", "zero exported",
-                                     "fsdp", "fsdp tuned"])
+                                     "fsdp", "fsdp tuned", "distributed optimizer bf16", "fsdp bf16"])
 def test_eight_ranks(tmp_path, setting):
     check(tmp_path, profile_of("resnet50", 2, ranks=8), setting)
 

@@ -65,6 +65,8 @@ Model build_model(const std::string& id, const ModelArguments& arguments) {
   }
   if (const auto shapes = shapes_file(id)) return recorded_model(*shapes, arguments);
   if (const auto config = hugging_face_config(id)) return hugging_face_model(*config, arguments);
+  if (const std::string known = spelled_as(id, model_ids()); known != id)
+    return build_model(known, arguments);
   throw InputError(unknown_name("model", id, model_ids()));
 }
 

@@ -132,8 +132,7 @@ std::string stated_by(const std::string& option, const std::vector<ChoiceConfig>
 }
 
 // The user's own setting takes the place of DDP's or FSDP's default among the strategies.
-void set_strategies(JobFlags& flags, const ConfigVocabulary& words) {
-  SimulateConfig& config = flags.config;
+void set_strategies(const JobFlags& flags, const ConfigVocabulary& words, SimulateConfig& config) {
   std::vector<ChoiceConfig>& all = config.strategies;
   const bool takes_all = flags.strategies.empty() || names_all(flags.strategies);
   all = strategies_named(
@@ -195,12 +194,16 @@ std::set<JobInput> given_flags(const JobFlags& flags) {
 
 }  // namespace
 
+bool JobFlags::describes_hardware() const {
+  return !model.accelerator.empty() || !nodes.empty() || hardware != HardwareConfig{} ||
+         !config.clusters.empty() || !config.ranks.empty() || !config.bandwidths_gbps.empty() ||
+         !config.latencies_us.empty() || config.measured != MeasuredSteps{};
+}
+
 bool JobFlags::empty() const {
-  return models.empty() && batches.empty() && model == ModelFlags{} && nodes.empty() &&
-         hardware == HardwareConfig{} && strategies.empty() && options.empty() &&
-         config.clusters.empty() && config.ranks.empty() && config.bandwidths_gbps.empty() &&
-         config.latencies_us.empty() && config.memory == MemoryConfig{} &&
-         config.measured == MeasuredSteps{} && !config.checkpointing;
+  return !describes_hardware() && models.empty() && batches.empty() && model == ModelFlags{} &&
+         strategies.empty() && options.empty() && config.memory == MemoryConfig{} &&
+         !config.checkpointing;
 }
 
 std::vector<WorkloadConfig> workloads_of(const JobFlags& flags) {
@@ -211,11 +214,9 @@ std::vector<WorkloadConfig> workloads_of(const JobFlags& flags) {
   });
 }
 
-SimulateConfig config_of(JobFlags flags) {
+SimulateConfig hardware_of(JobFlags flags) {
   SimulateConfig& config = flags.config;
   config.flags = given_flags(flags);
-  if (flags.models.empty())
-    throw InputError("--model is missing: add one such as --model resnet50");
   check_flag("--model", flags.models, "resnet50");
   check_flag("--cluster", config.clusters, "h100_nvlink");
   check_flag("--ranks", config.ranks, "64");
@@ -234,10 +235,7 @@ SimulateConfig config_of(JobFlags flags) {
     throw InputError(fmt::format("--nodes: they have {} GPUs, expected at most {}",
                                  std::ranges::max(config.ranks), detail::kMaxRanks));
   const ConfigVocabulary words = simulation_vocabulary();
-  config.source = "command line";
   config.name = job_name(flags);
-  config.workloads = workloads_of(flags);
-  set_strategies(flags, words);
   if (const std::string& gpu = flags.model.accelerator; !gpu.empty()) {
     check_flag("--gpu", std::vector{gpu}, "h100");
     config.accelerator_names = {gpu};
@@ -247,9 +245,30 @@ SimulateConfig config_of(JobFlags flags) {
   for (std::string& id : config.clusters) id = id_or_path(id, "cluster", words.clusters);
   if (config.latencies_us.size() == 1) config.latencies_us.clear();
   if (flags.hardware != HardwareConfig{}) config.hardware = flags.hardware;
+  check(config.measured);
+  return config;
+}
+
+void use_training_flags(const JobFlags& flags, SimulateConfig& config) {
   if (flags.model.accumulation > 0) config.accumulation = flags.model.accumulation;
   if (flags.model.grad_dtype) config.grad_dtype = name_of(*flags.model.grad_dtype);
-  check(config.measured);
+  if (flags.config.checkpointing) config.checkpointing = true;
+  const MemoryConfig& memory = flags.config.memory;
+  if (memory.loss) config.memory.loss = memory.loss;
+  if (memory.attention) config.memory.attention = memory.attention;
+  if (memory.weight_dtype) config.memory.weight_dtype = memory.weight_dtype;
+  if (memory.gpu_bytes) config.memory.gpu_bytes = memory.gpu_bytes;
+  if (memory.frozen_bits) config.memory.frozen_bits = memory.frozen_bits;
+}
+
+SimulateConfig config_of(const JobFlags& flags) {
+  if (flags.models.empty())
+    throw InputError("--model is missing: add one such as --model resnet50");
+  SimulateConfig config = hardware_of(flags);
+  config.source = "command line";
+  config.workloads = workloads_of(flags);
+  set_strategies(flags, simulation_vocabulary(), config);
+  use_training_flags(flags, config);
   check_case_count(config);
   return config;
 }

@@ -23,6 +23,8 @@ struct JobFlags {
   std::vector<std::string> strategies;  ///< empty: all
   std::vector<std::string> options;     ///< of the strategies, as NAME=VALUE
 
+  /// Returns whether a flag names the GPU, the nodes, their links, or times measured on them.
+  [[nodiscard]] bool describes_hardware() const;
   /// Returns whether no flag was given.
   [[nodiscard]] bool empty() const;
 };
@@ -30,8 +32,15 @@ struct JobFlags {
 /// Returns a workload for each model and batch.
 [[nodiscard]] std::vector<WorkloadConfig> workloads_of(const JobFlags& flags);
 
+/// Returns a config with the flags' hardware and a name, but without workloads and strategies.
+/// Throws InputError if the network or the number of ranks is missing.
+[[nodiscard]] SimulateConfig hardware_of(JobFlags flags);
+
+/// Overrides the accumulation, the gradients' type, checkpointing and the memory, where given.
+void use_training_flags(const JobFlags& flags, SimulateConfig& config);
+
 /// Returns the config that a file with the same entries would give. Throws InputError if the model,
 /// the network or the number of ranks is missing, or if such a file would be rejected.
-[[nodiscard]] SimulateConfig config_of(JobFlags flags);
+[[nodiscard]] SimulateConfig config_of(const JobFlags& flags);
 
 }  // namespace mergewise

@@ -99,10 +99,14 @@ void add_job_options(CLI::App& command, JobFlags& flags) {
            "Your optimizer's update on one rank (default: ten passes over its weights)");
 }
 
-void check_file_or_flags(const std::string& name, const std::string& file, const JobFlags& flags) {
+void note_split_numbers(const JobFlags& flags) {
   note_thousands("--batch", flags.batches, 256);
   note_thousands("--ranks", flags.config.ranks, 256);
   note_thousands("--network-gbps", flags.config.bandwidths_gbps, 1600);
+}
+
+void check_file_or_flags(const std::string& name, const std::string& file, const JobFlags& flags) {
+  note_split_numbers(flags);
   if (file.empty() != flags.empty()) return;
   throw InputError(file.empty()
                        ? name +

@@ -21,6 +21,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <set>
+#include <utility>
 
 namespace mergewise {
 namespace {
@@ -51,7 +52,41 @@ std::string names_several_gpus(std::string text) {
   return fmt::format("'{}' names several GPUs, expected one: repeat the command for each", typed);
 }
 
+// Returns the config's job with the values that flags have given the same model.
+WorkloadConfig overridden_job(WorkloadConfig job, const WorkloadConfig& named, bool has_batch) {
+  if (has_batch) job.batch = named.batch;
+  if (named.image_size > 0) job.image_size = named.image_size;
+  if (named.sequence_length > 0) job.sequence_length = named.sequence_length;
+  if (named.lora > 0) job.lora = named.lora;
+  if (!named.arithmetic.empty()) job.arithmetic = named.arithmetic;
+  return job;
+}
+
+// A model that the config lacks gets one job for each of the config's ratios.
+std::vector<WorkloadConfig> jobs_of_model(const WorkloadConfig& model,
+                                          const std::vector<WorkloadConfig>& listed,
+                                          bool has_batch) {
+  const bool is_listed = lists_model(listed, model);
+  std::vector<WorkloadConfig> jobs;
+  for (const WorkloadConfig& entry : listed) {
+    if (is_listed && !has_same_model(entry, model)) continue;
+    WorkloadConfig job = is_listed ? overridden_job(entry, model, has_batch) : model;
+    job.comm_ratio = entry.comm_ratio;
+    if (!is_listed && !has_batch && job.comm_ratio) detail::use_batch_of_ratio(job);
+    if (std::ranges::count(jobs, job) == 0) jobs.push_back(job);
+  }
+  return jobs;
+}
+
 }  // namespace
+
+bool has_same_model(const WorkloadConfig& job, const WorkloadConfig& other) {
+  return job.model == other.model && job.file == other.file && job.profile == other.profile;
+}
+
+bool lists_model(const std::vector<WorkloadConfig>& jobs, const WorkloadConfig& model) {
+  return std::ranges::any_of(jobs, [&](const auto& job) { return has_same_model(job, model); });
+}
 
 void add_memory_options(CLI::App& command, MemoryConfig& memory) {
   const OptionTopic topic(command, "Memory");
@@ -219,31 +254,28 @@ RunConfig measuring_config(const ModelOptions& arguments, std::vector<WorkloadCo
 
 std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
                                         const std::vector<WorkloadConfig>& models, bool has_batch) {
-  std::vector<std::optional<double>> ratios;
   for (const WorkloadConfig& job : jobs) {
     if (!job.profile.empty() && load_profile(job.profile).all_reduce) {
       throw InputError(fmt::format(
           "--model: the config pins its model and its costs in {}: leave out --model or the config",
           job.profile.string()));
     }
-    if (std::ranges::count(ratios, job.comm_ratio) == 0) ratios.push_back(job.comm_ratio);
   }
-  jobs.clear();
+  const std::vector<WorkloadConfig> listed = std::exchange(jobs, {});
   std::vector<std::string> notes;
   for (std::size_t i = 0; i < models.size(); ++i) {
     const WorkloadConfig& model = models[i];
-    const bool is_further_batch =
-        i > 0 && models[i - 1].model == model.model && models[i - 1].file == model.file;
-    const bool lacks_batch = !has_batch && !model.model.empty() && !shapes_file(model.model);
-    for (const std::optional<double>& ratio : ratios) {
-      if (ratio && is_further_batch) {
+    const bool is_further_batch = i > 0 && has_same_model(models[i - 1], model);
+    const bool lacks_batch = !has_batch && !lists_model(listed, model) && !model.model.empty() &&
+                             !shapes_file(model.model);
+    for (const WorkloadConfig& job : jobs_of_model(model, listed, has_batch)) {
+      if (job.comm_ratio && is_further_batch) {
         notes = {
             "a ratio sets the length of the backward pass, so its job has only the first batch"};
         continue;
       }
-      jobs.emplace_back(model).comm_ratio = ratio;
-      if (!has_batch && ratio) detail::use_batch_of_ratio(jobs.back());
-      if (lacks_batch && !ratio)
+      jobs.push_back(job);
+      if (lacks_batch && !job.comm_ratio)
         notes = {"the job without a ratio has batch 1: choose yours with --batch"};
     }
   }

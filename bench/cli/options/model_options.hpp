@@ -83,10 +83,15 @@ using WorkloadMaker =
                                          std::vector<WorkloadConfig> workloads,
                                          const std::string& device, const std::string& link);
 
-/// Puts `models` in the place of a config's `jobs`. Each model gets one job for each distinct
-/// ratio, and one for each of its batches if the config has jobs without a ratio. `has_batch` says
-/// whether the user gave one. Returns notes. Throws InputError if a job is a profile with pinned
-/// costs.
+/// Both compare only the model, and not its batch or its other values.
+[[nodiscard]] bool has_same_model(const WorkloadConfig& job, const WorkloadConfig& other);
+[[nodiscard]] bool lists_model(const std::vector<WorkloadConfig>& jobs,
+                               const WorkloadConfig& model);
+
+/// Puts `models` in the place of a config's `jobs`. A model that the config lists keeps its jobs,
+/// and flags override single values. Another model gets one job for each distinct ratio, and one
+/// for each of its batches if the config has jobs without a ratio. `has_batch` says whether the
+/// user gave one. Returns notes. Throws InputError if a job is a profile with pinned costs.
 [[nodiscard]] std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
                                                       const std::vector<WorkloadConfig>& models,
                                                       bool has_batch);

@@ -48,7 +48,7 @@ std::vector<OptionValue> swept_values_of(const OptionSpec& spec, const OptionVal
 
 // Returns whether a strategy has the option. Entries that differed only in it become one.
 bool use_option(std::vector<ChoiceConfig>& strategies, const std::string& name,
-                const OptionValue& given) {
+                const OptionValue& given, bool replaces_caps) {
   bool used = false;
   for (const ChoiceConfig& strategy : std::exchange(strategies, {})) {
     const std::vector<OptionSpec> specs = make_strategy(strategy.id)->options();
@@ -59,7 +59,9 @@ bool use_option(std::vector<ChoiceConfig>& strategies, const std::string& name,
     }
     used = true;
     for (const OptionValue& value : swept_values_of(*spec, given)) {
-      ChoiceConfig entry = strategy;
+      // The list `caps` and the two single caps are two ways to state one setting of DDP.
+      ChoiceConfig entry = name == "caps" && replaces_caps ? without_caps(strategy) : strategy;
+      if (name == "cap_bytes" && replaces_caps) entry.options.erase("caps");
       entry.options.set(name, value);
       if (std::ranges::count(strategies, entry) == 0) strategies.push_back(std::move(entry));
       check_sweep_size("--option", strategies.size());
@@ -123,9 +125,11 @@ void use_options(const std::vector<std::vector<ChoiceConfig>*>& lists,
     const Options given = parse_strategy_options(assignments);
     if (given.values().size() < assignments.size())
       throw InputError("an option is given twice, expected once: separate its values by commas");
+    const bool mixes_caps = given.contains("caps") && given.contains("cap_bytes");
     for (const auto& [name, value] : given.values()) {
       bool used = false;
-      for (std::vector<ChoiceConfig>* list : lists) used = use_option(*list, name, value) || used;
+      for (std::vector<ChoiceConfig>* list : lists)
+        used = use_option(*list, name, value, !mixes_caps) || used;
       if (!used) reject_unused_option(name);
     }
   } catch (const InputError& error) {
@@ -134,13 +138,17 @@ void use_options(const std::vector<std::vector<ChoiceConfig>*>& lists,
   }
 }
 
+ChoiceConfig without_caps(ChoiceConfig ddp) {
+  for (const char* name : {"cap_bytes", "first_cap_bytes", "caps"}) ddp.options.erase(name);
+  return ddp;
+}
+
 void add_bucket_caps(std::vector<ChoiceConfig>& strategies, const std::vector<std::string>& caps,
                      bool with_default) {
   if (caps.empty()) return;
   ChoiceConfig usual{kDdpBaseline, {}};
   const auto first = std::ranges::find(strategies, usual.id, &ChoiceConfig::id);
-  if (first != strategies.end()) usual = *first;
-  for (const char* name : {"cap_bytes", "first_cap_bytes", "caps"}) usual.options.erase(name);
+  if (first != strategies.end()) usual = without_caps(*first);
   if (with_default && std::ranges::count(strategies, usual) == 0) strategies.push_back(usual);
   const std::vector<Bytes> sizes = parse_size_list(join(caps, ","), "--bucket-cap-mb");
   check_sweep_size("--bucket-cap-mb", sizes.size());

@@ -30,6 +30,9 @@ CLI::Option* add_bucket_caps_option(CLI::App& command, std::vector<std::string>&
 void use_options(const std::vector<std::vector<ChoiceConfig>*>& lists,
                  const std::vector<std::string>& assignments);
 
+/// Returns this entry of `ddp` with the default buckets.
+[[nodiscard]] ChoiceConfig without_caps(ChoiceConfig ddp);
+
 /// Appends an entry of `ddp` for each cap, and DDP's default if `with_default` is set. They get the
 /// other options of the first entry of `ddp`. Throws InputError for an invalid or repeated cap.
 void add_bucket_caps(std::vector<ChoiceConfig>& strategies, const std::vector<std::string>& caps,

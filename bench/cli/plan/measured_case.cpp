@@ -26,7 +26,8 @@ bool is_of_job(const CaseRecord& record, const CaseQuery& query) {
   };
   const auto names = [](const std::vector<std::string>& words, const std::string& name) {
     return words.empty() || std::ranges::any_of(words, [&](const std::string& word) {
-             return as_id(word) == as_id(name) || short_name_of(word) == as_id(name);
+             return spelled_as(word, std::span(&name, 1)) == name ||
+                    short_name_of(word) == as_id(name);
            });
   };
   const JobFlags& job = query.job;
@@ -135,8 +136,10 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
   CasePointers of_strategy;
   for (const CaseRecord& record : result.cases) {
     if (std::ranges::count(strategies, record.strategy) == 0) strategies.push_back(record.strategy);
-    if (as_id(record.strategy) == as_id(query.strategy) && !is_swept(record))
-      of_strategy.push_back(&record);
+  }
+  const std::string strategy = spelled_as(query.strategy, strategies);
+  for (const CaseRecord& record : result.cases) {
+    if (record.strategy == strategy && !is_swept(record)) of_strategy.push_back(&record);
   }
   if (of_strategy.empty()) {
     throw InputError(fmt::format("{} has {}: give one of them with --strategy", file,
@@ -163,6 +166,7 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
     return record->named_options &&
            record->named_options->values().size() == query.options.values().size();
   });
+  prefer(found, [](const CaseRecord* record) { return !gathers_16_bit_weights(*record); });
   if (found.size() > 1) {
     throw InputError(fmt::format("{} has {} plans of '{}': choose one with these flags:{}", file,
                                  found.size(), excerpt(query.strategy), lines_of_flags(found)));

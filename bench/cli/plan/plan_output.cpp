@@ -137,7 +137,9 @@ void print_plan(const PlanArguments& arguments, const Options& given, const Plan
              ? no_runtime_note(planned.plan.strategy)
              : "") +
         (planned.plan.search_limited ? search_limit_note(planned.plan.strategy) : "") +
-        (planned.plan.sharded ? "" : bound_line(planned.bound_ns, profile.compressor)) +
+        (gathered_dtype(planned.plan, profile.grad_dtype)
+             ? ""
+             : bound_line(planned.bound_ns, profile.compressor)) +
         plan_summary(planned, profile);
     if (planned.plan.sharded)
       text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));

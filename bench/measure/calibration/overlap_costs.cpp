@@ -6,6 +6,7 @@
 #include "bench/runtime/replay/exchange.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <string>
 #include <vector>
 
@@ -34,10 +35,30 @@ struct ProbedPlan {
   std::vector<OverlapSample> samples{};
 };
 
+// A GPU starts a collective only when the running kernel has handed out all its blocks.
+Nanoseconds mean_queueing(const IterationStamps& iteration, const MergePlan& plan,
+                          const TimeModel& model) {
+  Stamp backward_end = 0;
+  for (const StampedSpan& span : iteration.spans) {
+    if (span.activity == Activity::kBackward) backward_end = std::max(backward_end, span.end);
+  }
+  Nanoseconds excess = 0;
+  int collectives = 0;
+  for (const StampedSpan& span : iteration.spans) {
+    if (span.activity != Activity::kTransfer || span.stage != Stage::kWhole ||
+        span.begin >= backward_end)
+      continue;
+    const Group& bucket = plan.groups[span.index];
+    excess += static_cast<double>(span.end - span.begin) - model.transfer(bucket.begin, bucket.end);
+    collectives += model.collectives_per_bucket();
+  }
+  return collectives > 0 ? excess / collectives : 0;
+}
+
 // The sample is not yet relative to that of a single bucket.
 OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
                         const TimeModel& model) {
-  OverlapSample sample;
+  OverlapSample sample{.queueing_ns = mean_queueing(iteration, plan, model)};
   for (const StampedSpan& span : iteration.spans) {
     if (span.activity == Activity::kForward || span.activity == Activity::kBackward)
       sample.passes_ns += static_cast<double>(span.end - span.begin);
@@ -73,16 +94,19 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
   }
   OverlapSample sum;
   double count = 0;
+  // The other ranks' collectives also wait for the slowest rank's gradients.
+  Nanoseconds least_queueing = std::numeric_limits<double>::infinity();
   for (const std::string& bytes : ranks.exchange(to_bytes(mine))) {
     for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
       sum.lost_ns += sample.lost_ns;
       sum.overlapped_ns += sample.overlapped_ns;
       sum.passes_ns += sample.passes_ns;
+      least_queueing = std::min(least_queueing, sample.queueing_ns);
       count += 1;
     }
   }
   return {sum.lost_ns / count, sum.overlapped_ns / count,
-          static_cast<double>(probe.plan.groups.size() - 1), sum.passes_ns / count};
+          static_cast<double>(probe.plan.groups.size() - 1), sum.passes_ns / count, least_queueing};
 }
 
 double fitted_slowdown(std::span<const OverlapSample> samples, Nanoseconds overhead) {
@@ -116,6 +140,9 @@ OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
     costs.slowdown = fitted_slowdown(few, costs.bucket_overhead_ns);
     costs.bucket_overhead_ns = fitted_overhead(many, costs.slowdown);
   }
+  std::vector<double> queueing;
+  for (const OverlapSample& sample : many) queueing.push_back(sample.queueing_ns);
+  if (!queueing.empty()) costs.queueing_ns = std::max(median(queueing), 0.0);
   return costs;
 }
 

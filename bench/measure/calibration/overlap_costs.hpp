@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures what buckets cost the compute stream: a fixed time for each, and the slowdown while
-// their collectives run. It interleaves a few plans, and compares how long that stream is
-// busy.
+// their collectives run. It also measures how long a collective queues behind the layers. It
+// interleaves a few plans, and compares how long that stream is busy.
 #pragma once
 
 #include "bench/plan/time_model.hpp"
@@ -18,6 +18,8 @@ struct OverlapCosts {
   Nanoseconds bucket_overhead_ns = 0;
   /// The median time of all forward and backward passes in a step without overlap, or 0.
   Nanoseconds passes_ns = 0;
+  /// How much longer than calibrated a collective takes that starts while these layers run.
+  Nanoseconds queueing_ns = 0;
 };
 
 /// How one iteration differs from one with a single bucket, which overlaps with nothing.
@@ -27,8 +29,9 @@ struct OverlapSample {
   /// The collectives' overlapped part, in their calibrated time. Compute may slow them down too,
   /// and the fitted slowdown then accounts for both.
   Nanoseconds overlapped_ns = 0;
-  double buckets = 0;         ///< further ones
-  Nanoseconds passes_ns = 0;  ///< The time of its own forward and backward passes.
+  double buckets = 0;           ///< further ones
+  Nanoseconds passes_ns = 0;    ///< The time of its own forward and backward passes.
+  Nanoseconds queueing_ns = 0;  ///< The mean over its own collectives that started under a layer.
 };
 
 /// Fits the slowdown to the samples of a plan with `few` buckets, and the overhead to those with

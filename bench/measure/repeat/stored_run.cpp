@@ -77,7 +77,8 @@ ReadyPlan plan_to_repeat(const CaseRecord& record, const json& stored, const Pro
     throw InputError(fmt::format("the plan of '{}' cannot be replayed", excerpt(record.strategy)));
   (void)predict_iteration(model, record.plan);  // A missing cost must show before any rank starts.
   ready.plan = record.plan;
-  ready.plan.gather_dtype.reset();  // Older runs predicted a type that no replay sends.
+  // Older runs predicted a type that they did not send.
+  if (!record.gathered_dtype) ready.plan.gather_dtype.reset();
   return ready;
 }
 

@@ -185,6 +185,7 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   const OverlapCosts overlap = measure_overlap(set, profile, replayer);
   profile.slowdown = overlap.slowdown;
   profile.bucket_overhead_ns = overlap.bucket_overhead_ns;
+  if (settings_.real_compute && settings_.on_gpus()) profile.queueing_ns = overlap.queueing_ns;
   if (times_layers) {
     scale_to_pass(layer_times_[&job], profile, overlap.passes_ns / config.accumulation);
     Profile scaled = known(set).profile;

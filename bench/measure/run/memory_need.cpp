@@ -4,10 +4,12 @@
 #include "bench/core/alignment.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
+#include "bench/strategies/dtype_option.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/convolution_plan.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -54,6 +56,23 @@ GradientMemory message_memory(const GradientSizes& sizes, const CompressorSpec& 
       state + kSlack * (sizes.message + received) + sizes.bucket * (scratch + reference));
 }
 
+// Each type of weights that differs from the gradients' has a buffer of its own.
+Bytes weights_memory(const RunConfig& config, const LoadedWorkload& loaded, Bytes padding) {
+  const DType gradients = config.grad_dtype;
+  std::set<DType> types;
+  const auto dense = config.strategies_by_compressor.find("none");
+  const bool has_own = dense != config.strategies_by_compressor.end();
+  for (const ChoiceConfig& strategy : has_own ? dense->second : config.strategies) {
+    if (strategy.options.contains(detail::kParamDtype))
+      types.insert(detail::chosen_dtype(strategy.options, detail::kParamDtype, gradients));
+  }
+  types.erase(gradients);
+  Bytes bytes = 0;
+  for (const DType type : types)
+    bytes += loaded.total_bytes() / size_of(gradients) * size_of(type) + padding;
+  return bytes;
+}
+
 GradientMemory one_setting_memory(const RunSettings& settings, const LoadedWorkload& loaded,
                                   const WireFormat& wire, int ranks, Bytes bucket) {
   const Bytes total = loaded.total_bytes();
@@ -61,7 +80,8 @@ GradientMemory one_setting_memory(const RunSettings& settings, const LoadedWorkl
   const Bytes padding = settings.on_gpus() && ranks > 1 ? std::ssize(loaded.workload.tensors) *
                                                               ranks * Bytes{kCollectiveAlignment}
                                                         : 0;
-  if (wire.dense() || total == 0) return {total, total + padding};
+  if (wire.dense() || total == 0)
+    return {total, total + padding + weights_memory(settings.config, loaded, padding)};
   GradientSizes sizes{.dense = static_cast<double>(total)};
   sizes.floats = 4 * sizes.dense / static_cast<double>(wire.element_bytes());
   for (const WorkloadTensor& tensor : loaded.workload.tensors) {

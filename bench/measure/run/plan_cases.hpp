@@ -51,7 +51,10 @@ struct PlannedSet {
     const MergePlan& plan = strategies[i].planned.plan;
     for (std::size_t first = 0;; ++first) {
       const MergePlan& other = strategies[first].planned.plan;
-      if (other.groups == plan.groups && other.chunking == plan.chunking) return first;
+      if (other.groups == plan.groups && other.chunking == plan.chunking &&
+          gathered_dtype(other, costs.profile.grad_dtype) ==
+              gathered_dtype(plan, costs.profile.grad_dtype))
+        return first;
     }
   }
   /// Names each measured strategy, with the options that tell it from the others.

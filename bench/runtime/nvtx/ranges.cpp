@@ -98,11 +98,24 @@ BlockRange::~BlockRange() {
   if (open_) nvtx::pop();
 }
 
-void Ranges::name_blocks(const std::string& text) {
-  if (level_ == RangeLevel::kOff) return;
-  void*& name = block_names_[text];
+void* Ranges::name_of(const std::string& text) {
+  if (level_ == RangeLevel::kOff) return nullptr;
+  void*& name = plain_names_[text];
   if (name == nullptr) name = nvtx::register_name(text);
-  block_name_ = name;
+  return name;
+}
+
+void Ranges::name_blocks(const std::string& text) {
+  block_name_ = name_of(text);
+  step_name_ = nullptr;
+}
+
+void Ranges::name_steps(const std::string& of_case) { step_name_ = name_of("step of " + of_case); }
+
+Range Ranges::open_step(Stream& stream) const {
+  if (step_name_ == nullptr) return {};
+  run_in_order(stream, [name = step_name_] { nvtx::push(name, nvtx::Category::kCompute, 0); });
+  return Range(stream);
 }
 
 }  // namespace mergewise

@@ -87,7 +87,12 @@ class Ranges {
   Ranges(RangeLevel level, int rank) : level_(level), rank_(rank) {}
 
   /// Sets the name of later blocks, such as "resnet50, batch 32, ddp, int8, warm-up".
+  /// Their iterations get no range of open_step() until name_steps() is called.
   void name_blocks(const std::string& text);
+  /// Marks the later iterations as the timed steps of a case, such as "resnet50, batch 32, ddp,
+  /// int8". All ranks use one name, so that a profiler's summary has one row for the case.
+  void name_steps(const std::string& of_case);
+  [[nodiscard]] Range open_step(Stream& stream) const;
   [[nodiscard]] BlockRange open_block() const { return BlockRange(block_name_); }
 
   /// Opens a range, or returns an empty one if the level excludes this kind.
@@ -102,11 +107,13 @@ class Ranges {
 
   [[nodiscard]] Range open_shown(Stream& stream, const RangeLabel& label);
   [[nodiscard]] void* name_of(const RangeLabel& label);
+  [[nodiscard]] void* name_of(const std::string& text);
 
   RangeLevel level_ = RangeLevel::kOff;
   int rank_ = 0;
   void* block_name_ = nullptr;
-  std::map<std::string, void*> block_names_;
+  void* step_name_ = nullptr;
+  std::map<std::string, void*> plain_names_;
   std::map<std::string, std::map<Key, void*>, std::less<>> names_;  // NVTX handles, by plan
 };
 

@@ -37,12 +37,6 @@ void mark_usable(OrderCheck& order, const PreparedPlan& plan, std::size_t index,
   }
 }
 
-std::size_t carried_elements(const PreparedPlan& plan, std::size_t index) {
-  std::size_t count = 0;
-  for (const std::size_t part : plan.buckets[index].carries) count += plan.buckets[part].count;
-  return count;
-}
-
 }  // namespace
 
 void enqueue(Collective collective, Communicator& communicator, std::byte* data, std::size_t count,
@@ -72,6 +66,8 @@ Replayer::Replayer(Device& device, Communicator& communicator, Compute& compute,
       iteration_(std::move(iteration)),
       compression_(std::move(compression)),
       offsets_(element_offsets(tensor_bytes, dtype)),
+      weights_(
+          std::make_unique<GatheredWeights>(device, communicator, elements(), tensor_bytes.size())),
       floats_(device, dtype),
       state_io_(device),
       start_(device.create_event()),
@@ -128,8 +124,10 @@ void Replayer::copy_tensors(const PreparedPlan& plan, std::size_t bucket, Buffer
 Range Replayer::open_range(Stream& stream, const Pass& pass, RangeKind kind, std::size_t bucket) {
   const PreparedPlan::PreparedBucket& own = pass.plan.buckets[bucket];
   const std::size_t count =
-      kind == RangeKind::kCollective ? carried_elements(pass.plan, bucket) : own.count;
-  const Bytes bytes = is_norm(own.planned) ? kNormBytes : bytes_of(count);
+      kind == RangeKind::kCollective ? pass.plan.carried_elements(bucket) : own.count;
+  Bytes bytes = is_norm(own.planned) ? kNormBytes : bytes_of(count);
+  if (pass.plan.weights && own.planned.collective == Collective::kAllGather)
+    bytes = static_cast<Bytes>(count) * size_of(pass.plan.weights->dtype);
   return ranges_.open(stream, {kind, pass.plan.strategy, bucket, bytes});
 }
 
@@ -309,10 +307,12 @@ void Replayer::enqueue_uncompressed(const Pass& pass, std::size_t index) {
   if (pass.is_early)
     return enqueue(collective, communicator_, plan.early_gradients->data(), bucket.count, dtype_,
                    stream);
+  if (plan.weights && collective == Collective::kAllGather)
+    return weights_->enqueue(*plan.weights, index, stream);
   if (buffers_ != Buffers::kApart) {
     const Group& first = plan.buckets[bucket.carries.front()].planned;
     return enqueue(collective, communicator_, send_buffer() + bytes_of(plan.places[first.begin]),
-                   sent_elements(collective, carried_elements(plan, index)), dtype_, stream);
+                   sent_elements(collective, plan.carried_elements(index)), dtype_, stream);
   }
   communicator_.group_begin();
   for (const std::size_t part : bucket.carries) {

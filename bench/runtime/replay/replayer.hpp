@@ -10,6 +10,7 @@
 #include "bench/runtime/nvtx/ranges.hpp"
 #include "bench/runtime/replay/bucket_compressor.hpp"
 #include "bench/runtime/replay/device_floats.hpp"
+#include "bench/runtime/replay/gathered_weights.hpp"
 #include "bench/runtime/replay/span_recorder.hpp"
 #include "kernels/compute/compute.hpp"
 
@@ -95,7 +96,11 @@ struct PreparedPlan {
   std::unique_ptr<Buffer> early_gradients{};
   /// The bucket that carries the reduce-scatter of FSDP's root. Its twin carries the all-gather.
   std::optional<std::size_t> root{};
+  /// It is set if the all-gathers carry weights of another type, and leave the gradients in shards.
+  std::optional<WeightMessages> weights{};
 
+  /// Returns the elements that this bucket's collective carries, without padding.
+  [[nodiscard]] std::size_t carried_elements(std::size_t bucket) const;
   [[nodiscard]] bool reaches_forward() const { return !forward_order.empty(); }
 };
 
@@ -127,6 +132,8 @@ class Replayer {
     ranges_.name_blocks(name);
     while_running_ = std::move(while_running);
   }
+  /// Gives each iteration of run() an NVTX range with the name of this case, until the next phase.
+  void mark_timed_steps(const std::string& of_case) { ranges_.name_steps(of_case); }
 
   /// Creates the plan's events and message buffers. Throws UnsupportedError for a plan that can
   /// only be simulated (see check_replayable()).
@@ -169,11 +176,12 @@ class Replayer {
   /// order), element, both values and the compressor. Afterwards the gradients are zero, so that
   /// timed iterations never overflow. With a compressor they are nearly normal instead, because its
   /// work may depend on the values, and its state and message totals are cleared.
-  /// It always runs the compressor's real kernels. It also throws if a collective started before
-  /// its gradients were ready, or if a bucket was used before it had arrived. A plan with a graph
-  /// takes a second iteration for that. Compressed buckets that arrive in the next forward pass are
-  /// checked after several iterations, between which the host does not synchronize. On a device
-  /// that does not compute, it checks nothing.
+  /// If the plan gathers weights of another type, each rank checks its shard of the sums, and all
+  /// weights. It always runs the compressor's real kernels. It also throws if a collective started
+  /// before its gradients were ready, or if a bucket was used before it had arrived. A plan with a
+  /// graph takes a second iteration for that. Compressed buckets that arrive in the next forward
+  /// pass are checked after several iterations, between which the host does not synchronize. On a
+  /// device that does not compute, it checks nothing.
   Nanoseconds verify(PreparedPlan& plan);
 
   [[nodiscard]] bool simulates_kernels() const { return compression_.simulated.has_value(); }
@@ -250,6 +258,9 @@ class Replayer {
   void reset_gradients();
   void fill_known_gradients(const PreparedPlan& plan);
   void check_results(const PreparedPlan& plan, std::uint32_t iteration, int steps);
+  [[nodiscard]] WeightMessages prepare_weights(const PreparedPlan& plan, DType dtype) const;
+  [[nodiscard]] Shard summed_part(const PreparedPlan& plan, std::size_t bucket,
+                                  std::size_t tensor) const;
   void check_sums(const PreparedPlan& plan);
   void set_norm(const PreparedPlan& plan, float value);
   void check_norm(const PreparedPlan& plan);
@@ -280,6 +291,7 @@ class Replayer {
   // iteration would compress the previous one's output.
   std::unique_ptr<Buffer> mean_buffer_;
   std::unique_ptr<BucketCompressor> compressor_;
+  std::unique_ptr<GatheredWeights> weights_;
   DeviceFloats floats_;    // of gradients and results
   DeviceFloats state_io_;  // of the error-feedback state, which is always fp32
   // The events must be declared before the streams, whose destructors still run queued records.

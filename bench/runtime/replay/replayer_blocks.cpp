@@ -95,6 +95,7 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
   begin_block(plan, iterations, kernels);
   const auto count = static_cast<std::size_t>(iterations);
   for (std::size_t i = 0; i < count; ++i) {
+    const Range step = ranges_.open_step(*compute_stream_);
     if (plan.graph) {
       launch(plan);
     } else {

@@ -31,6 +31,12 @@ void join_root(PreparedPlan& plan) {
 
 }  // namespace
 
+std::size_t PreparedPlan::carried_elements(std::size_t bucket) const {
+  std::size_t count = 0;
+  for (const std::size_t part : buckets[bucket].carries) count += buckets[part].count;
+  return count;
+}
+
 // Every tensor may begin a bucket. Only uncompressed buckets are sent in two halves.
 std::size_t Replayer::padded_elements() const {
   const std::size_t multiple =
@@ -119,7 +125,25 @@ PreparedPlan Replayer::prepare(const MergePlan& plan) const {
   std::ranges::stable_sort(prepared.forward_order, {},
                            [&](std::size_t i) { return prepared.buckets[i].forward_step; });
   if (compressor_) prepared.messages = compressor_->prepare(plan, prepared.places);
+  if (const DType gathered = gathered_dtype(plan, dtype_).value_or(dtype_); gathered != dtype_)
+    prepared.weights = prepare_weights(prepared, gathered);
   return prepared;
+}
+
+WeightMessages Replayer::prepare_weights(const PreparedPlan& plan, DType dtype) const {
+  std::vector<std::vector<std::size_t>> counts(plan.buckets.size());
+  for (std::size_t i = plan.backward_buckets; i < plan.buckets.size(); ++i) {
+    if (buffers_ != Buffers::kApart) {
+      counts[i] = {plan.carried_elements(i)};
+      continue;
+    }
+    for (const std::size_t part : plan.buckets[i].carries) {
+      const Group& planned = plan.buckets[part].planned;
+      for (std::size_t tensor = planned.begin; tensor < planned.end; ++tensor)
+        counts[i].push_back(offsets_[tensor + 1] - offsets_[tensor]);
+    }
+  }
+  return weights_->prepare(dtype, counts);
 }
 
 // Returns the first forward step that uses any of the bucket's tensors.

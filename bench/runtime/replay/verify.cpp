@@ -110,6 +110,7 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
   }
   clear_outputs();
   fill_known_gradients(plan);
+  if (plan.weights) weights_->fill_own_shards(*plan.weights);
   set_norm(plan, static_cast<float>(communicator_.rank() % kNormPeriod + 1));
   const std::uint32_t iteration = compressor_ ? compressor_->iteration() : 0;
   const int steps = plan.messages && plan.reaches_forward() ? kOverlappingSteps : 1;
@@ -135,6 +136,7 @@ void Replayer::check_results(const PreparedPlan& plan, std::uint32_t iteration, 
   if (!plan.messages) {
     check_sums(plan);
     check_norm(plan);
+    if (plan.weights) weights_->check(*plan.weights, plan.strategy);
   } else if (compression_.blocks != nullptr) {
     check_two_rounds(plan, iteration);
   } else {
@@ -142,13 +144,34 @@ void Replayer::check_results(const PreparedPlan& plan, std::uint32_t iteration, 
   }
 }
 
+// Returns the tensor's elements whose sums this rank has at the end of an iteration.
+Shard Replayer::summed_part(const PreparedPlan& plan, std::size_t bucket,
+                            std::size_t tensor) const {
+  const std::size_t count = offsets_[tensor + 1] - offsets_[tensor];
+  const Group& planned = plan.buckets[bucket].planned;
+  if (!plan.weights || planned.collective != Collective::kReduceScatter) return {0, count};
+  const auto own_shard = [&](std::size_t sent) {
+    return shard_of(sent, communicator_.rank(), communicator_.size(),
+                    communicator_.aligned_elements(dtype_));
+  };
+  if (buffers_ == Buffers::kApart) return own_shard(count);
+  const std::size_t carrier = planned.in_root ? plan.root.value() : bucket;
+  const Group& first = plan.buckets[plan.buckets[carrier].carries.front()].planned;
+  const Shard own = own_shard(sent_elements(planned.collective, plan.carried_elements(carrier)));
+  const std::size_t place = plan.places[tensor] - plan.places[first.begin];
+  const std::size_t begin = std::clamp(own.begin, place, place + count);
+  const std::size_t end = std::clamp(own.begin + own.count, place, place + count);
+  return {begin - place, end - begin};
+}
+
 void Replayer::check_sums(const PreparedPlan& plan) {
   const auto find = dtype_ == DType::kFloat32 ? &find_mismatch : &find_half_mismatch;
   for (std::size_t i = 0; i < plan.backward_buckets; ++i) {
     const Group& bucket = plan.buckets[i].planned;
     for (std::size_t tensor = bucket.begin; tensor < bucket.end; ++tensor) {
+      const Shard summed = summed_part(plan, i, tensor);
       const auto check = [&](std::span<const float> piece, std::size_t first) {
-        const auto mismatch = find(piece, communicator_.size(), tensor, first);
+        const auto mismatch = find(piece, communicator_.size(), tensor, summed.begin + first);
         if (!mismatch) return;
         throw VerificationError(fmt::format(
             "strategy '{}' on rank {}: bucket {}, tensor {} (in ready order), element {} is {} "
@@ -156,8 +179,7 @@ void Replayer::check_sums(const PreparedPlan& plan) {
             plan.strategy, communicator_.rank(), i, tensor, mismatch->element, mismatch->found,
             mismatch->expected));
       };
-      floats_.read(gradients() + bytes_of(plan.places[tensor]),
-                   offsets_[tensor + 1] - offsets_[tensor], check);
+      floats_.read(gradients() + bytes_of(plan.places[tensor] + summed.begin), summed.count, check);
     }
   }
 }

@@ -338,6 +338,7 @@ class PlanBenchmark {
     turn_to(i, "measuring", "measurement", [i, call = settings_.while_measuring] {
       if (call) call(i);
     });
+    if (Replayer* const replayer = ranks_.replayer()) replayer->mark_timed_steps(cases_[i].range);
     const LinkCounts before = link_counts(i);
     const auto wanted =
         settings_.stopping.max_iterations - static_cast<int>(result.samples_ns.size());

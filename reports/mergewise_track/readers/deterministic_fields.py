@@ -86,6 +86,18 @@ def _as_plan_file(plan: result_types.Plan) -> Plan:
                 sends=list(plan.sends), chunking=plan.chunking)
 
 
+def _model_of(case: result_types.Case, result: Result) -> int:
+    """Returns the latest method, up to the result's own, that changed how this case's times are modeled."""
+    # Method 8 corrected BERT's throughputs on the V100, and prices a half of an all-reduce by the other measured half.
+    is_bert_on_v100 = case.accelerator == "v100" and case.workload.name.startswith("bert")
+    if result.method >= 8 and result.simulated and (is_bert_on_v100 or "costs_scaled" in case.flags):
+        return 8
+    # Since method 7, Megatron's ranks update only their shards.
+    if result.method >= 7 and case.options.get("distributed_optimizer") == "true":
+        return 7
+    return 4 if result.method >= 4 and case.cluster else 1
+
+
 def _of_result(result: Result) -> list[DeterministicFields]:
     names = {key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
              for key, profile in result.profiles.items()}
@@ -99,9 +111,7 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         facts.tensors = names.get(case.profile, [])
         facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
         facts.follows_nccl = case.options.get("completion") == "async" and "completion" not in fields
-        facts.model = 4 if result.method >= 4 and case.cluster else 1
-        if result.method >= 7 and case.options.get("distributed_optimizer") == "true":
-            facts.model = 7  # Megatron's ranks update only their shards since then.
+        facts.model = _model_of(case, result)
         sent = case.compression.planned_bytes if case.compression else None
         facts.numbers |= _numbers({"predicted time": case.predicted_ns, "optimal time": case.optimal_ns,
                                    "number of compressed bytes": sent})

@@ -133,10 +133,14 @@ def _measured(case: Case) -> tuple[float | None, problems.Problem | None]:
 
 def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = False) -> int:
     """Returns the latest method, up to the result's own, that changed how this case gets its plan."""
+    # Methods 2 and 8 changed the line that these two fit to a table.
+    fits_a_line = case.strategy in ("mg_wfbp", "omgs") and has_table and case.options.get("costs") != "table"
+    if method >= 8 and fits_a_line:
+        return 8
     # Method 7 added ZeRO's waits, and another search for MergeComp's plan in the performance model.
     if method >= 7 and (case.strategy == "deepspeed" or case.strategy == "mergecomp" and not case.probes):
         return 7
-    changed = (case.strategy in ("mg_wfbp", "omgs") and has_table and case.options.get("costs") != "table"
+    changed = (fits_a_line
                or case.strategy == "mergecomp" and bool(case.probes)
                or case.strategy in _PLANNED_BY_COSTS and beside_compute)
     return min(method, 2) if changed else 1
@@ -154,9 +158,9 @@ def _name_with_batch(fields: Fields, batch: int) -> str:
 
 
 def _work_of(case: Case, result: Result, config: Config, profile: Profile | None) -> int:
-    # Method 7 changed the thread blocks and the start of the waits that slow a real link.
+    # Methods 7 and 8 changed the thread blocks of the waits that slow a real link, and method 7 also their start.
     if result.method >= 7 and result.environment.get("gpu") and case.workload.slowed_link and not case.link:
-        return 7
+        return min(result.method, 8)
     # Method 6 changed how NCCL sends the halves of an uneven bucket, unless the config says how.
     pads = result.method >= 6 and config.nccl.get("uneven_shards", "in_place") == "in_place" and not case.link
     if pads and result.environment.get("gpu") and case.plan and "reduce_scatter" in case.plan.collectives:
@@ -172,6 +176,14 @@ def _work_of(case: Case, result: Result, config: Config, profile: Profile | None
 def _gpu_load(method: int) -> int:
     """Method 5 shortened the kernels beside which a GPU's collectives are calibrated."""
     return 5 if method >= 5 else 1
+
+
+def _planner_beside_real_layers(case: Case, method: int) -> int:
+    """Method 8 added the time that a collective queues behind a GPU's layers to the calibrated costs."""
+    follows_costs = case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority")
+    if method >= 8 and (follows_costs or case.strategy == "deferred_gather" or "tuned" in case.options.values()):
+        return 8
+    return _gpu_load(method) if follows_costs else 1
 
 
 def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> list[Measurement]:
@@ -216,8 +228,8 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
     beside_compute = calibrated and config.has_real_gemms
     # Any calibration can give a table, so the planner must not depend on the form that this one gave.
     planner = planner_of(case, result.method, calibrated or bool(profile and profile.has_table()), beside_compute)
-    if beside_compute and result.environment.get("gpu") and case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority"):
-        planner = max(planner, _gpu_load(result.method))
+    if beside_compute and result.environment.get("gpu"):
+        planner = max(planner, _planner_beside_real_layers(case, result.method))
     sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
     link, is_fitted = workload.slowed_link, workload.requested_comm_ratio and not result.repeats
     passes_ns = (workload.forward_ns or 0) + (workload.backward_ns or 0)

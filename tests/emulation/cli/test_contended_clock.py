@@ -7,10 +7,15 @@ All times here are modeled. They test the benchmark's logic, and predict no GPU.
 import json
 
 import pytest
+import yaml
 from hollow import OTHER_NCCL, clock_variables
 from needs import BUILD
+from processes import ROOT
 
 ONE_JOB = ("--model", "resnet50", "--comm-ratio", 2)
+SIZES = [megabytes * 10**6 for megabytes in (2, 4, 8, 16, 32, 64)]
+SWEEPS = {"horovod": ("cycle_ns", [size // 2 for size in SIZES]), "dear": ("cap_bytes", SIZES),
+          "megatron": ("bucket_size", [size // 4 for size in SIZES]), "fsdp": ("unit_bytes", SIZES)}
 
 
 @pytest.fixture
@@ -45,7 +50,8 @@ def repeat(run, machine):
 
 
 def steps(result):
-    return {case["strategy"]: case["summary"]["median_ns"] for case in result["cases"]}
+    rows = zip(result["verdict"]["rows"], result["cases"], strict=True)
+    return {row["label"]: case["summary"]["median_ns"] for row, case in rows}
 
 
 def changes(result):
@@ -76,6 +82,31 @@ def test_compute_that_nccl_slows_down_stands_beside_the_hidden_share(run, machin
     overlapped, alone = (row["compute_slowdown"] for row in result["verdict"]["rows"])
     assert overlapped > 0.02 and alone == pytest.approx(0, abs=0.005)
     assert output.count(" % (compute +") == 1 and "(compute\N{NO-BREAK SPACE}+" in machine.page()
+
+
+def sweep_of(entry):
+    """Returns the entries with fixed sizes that a tuned entry of `standard` competes with."""
+    if isinstance(entry, str):
+        return [{"ddp": {"cap_bytes": size}} for size in SIZES] if entry == "tuned" else []
+    ((strategy, options),) = entry.items()
+    name, values = SWEEPS[strategy]
+    return [{strategy: options | {name: value}} for value in values]
+
+
+@pytest.mark.parametrize(("gpu", "model"), [
+    ("h100", "resnet50"), *(pytest.param(*job, marks=pytest.mark.nightly)
+                            for job in [("h100", "bert_base"), ("t4", "resnet50"), ("t4", "bert_base")])])
+def test_a_tuned_strategy_is_near_the_best_of_a_measured_sweep(run, machine, gpu, model):
+    config = yaml.safe_load((ROOT / "configs/standard.yaml").read_text())
+    tuned = [entry for entry in config["strategies"] if sweep_of(entry)]
+    config["strategies"] = [one for entry in tuned for one in (entry, *sweep_of(entry))]
+    config["iterations"]["max"] = 2
+    (machine.directory / "sweeps.yaml").write_text(json.dumps(config))
+    _, result = run(2, gpu, "sweeps.yaml", "--model", model, "--comm-ratio", 1)
+    times = iter(case["summary"]["median_ns"] for case in result["cases"])
+    gaps = {str(entry): next(times) / min(next(times) for _ in SIZES) - 1 for entry in tuned}
+    print(gaps)
+    assert len(gaps) == 7 and max(gaps.values()) < 0.025
 
 
 @pytest.mark.nightly

@@ -148,14 +148,28 @@ def test_a_slowed_link_waits_behind_the_real_collective(hollow):
 
 
 @pytest.mark.parametrize(("nvswitch", "keys"), [(False, {}), (True, {}), (True, {"graphs": True})], ids=str)
-def test_a_wait_holds_as_many_blocks_as_its_collective(hollow, version, nvswitch, keys):
+def test_a_wait_holds_two_blocks_whatever_its_collective_takes(hollow, nvswitch, keys):
     hollow.run(workloads=[{"file": "model.json", "comm_ratio": 1}], strategies=["wfbp"], min_backward="50ms",
                nvswitch=nvswitch, **keys)
     launches = [call for call in hollow.calls(0) if call[0] in ("launch", "wait")]
     blocks = {(before[1], call[1]) for before, call in itertools.pairwise(launches) if call[0] == "wait"}
     assert len(blocks) > 1, "small collectives take fewer blocks"
-    # An older NCCL does not report them.
-    assert all(wait == (collective if version >= (2, 28) else 8) for collective, wait in blocks), blocks
+    assert {wait for _, wait in blocks} == {2}
+
+
+def test_half_weights_are_gathered_in_their_type_on_a_slowed_link(hollow):
+    strategies = [{"megatron": {"distributed_optimizer": True, "param_dtype": dtype}} for dtype in ("fp32", "bf16")]
+    hollow.run(workloads=[{"file": "model.json", "comm_ratio": 1}], strategies=strategies, min_backward="50ms")
+    full, half = hollow.cases()
+    assert half["slowed_by_ns"] == pytest.approx(0.75 * full["slowed_by_ns"], rel=0.02)
+    assert len({call[2] for call in hollow.calls(0) if call[0] == "ncclAllGather"}) >= 2
+
+
+def test_nvidias_recipe_takes_only_the_links_kernel_for_communication(version):
+    """It counts the kernels whose names start with nccl."""
+    kernels = set(re.findall(rb"\d([a-z_]+_kernel)[EI]", (BUILD / "lib/mergewise_gpu.so").read_bytes()))
+    assert {name for name in kernels if name.startswith(b"nccl")} == {b"nccl_mergewise_occupy_kernel"}
+    assert b"hold_kernel" in kernels
 
 
 def test_a_killed_rank_is_named_and_what_was_measured_is_kept(hollow):

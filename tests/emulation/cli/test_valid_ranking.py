@@ -128,3 +128,24 @@ def test_a_result_is_repeated_with_real_gemms_and_a_sweep(machine: Any) -> None:
     assert again["calibrations"] == [] and [case["verified"] for case in again["cases"]] == [True] * 4
     for key in ("strategy", "sweep", "plan", "compute"):
         assert [case[key] for case in again["cases"]] == [case[key] for case in first["cases"]]
+
+
+def half_weights(dtype: str) -> list[dict[str, Any]]:
+    return [{"megatron": {"distributed_optimizer": True, "bucket_size": 900, "param_dtype": dtype}},
+            {"fsdp": {"reshard_after_forward": False, "prefetch": "all", "reduce_scatter_buffers": "all",
+                      "unit_bytes": 4000, "param_dtype": dtype}}]
+
+
+@pytest.mark.parametrize(("dtype", "keys"), [
+    ("bf16", {}), ("fp16", {"nccl": {"uneven_shards": "grouped"}}), ("bf16", {"nccl": {"uneven_shards": "padded"}}),
+    ("fp16", {"nccl": {"merge": "group_call"}}), ("bf16", {"nccl": {"register_buffers": True}}),
+    ("bf16", {"buffers": "copy"})], ids=str)
+def test_half_weights_arrive_from_uneven_shards(machine: Any, dtype: str, keys: dict[str, Any]) -> None:
+    machine.run(workloads=profile(machine, [1000, 2047, 3]), strategies=half_weights(dtype), ranks=[3], **keys)
+    assert [(case["verified"], case["gathered_dtype"]) for case in machine.result()["cases"]] == [(True, dtype)] * 2
+
+
+def test_wrong_sums_are_found_although_only_weights_are_gathered(machine: Any) -> None:
+    machine.run(workloads=profile(machine, [1000, 2047, 3]), strategies=half_weights("bf16"), ranks=[2], status=3,
+                PTX_TROUBLE="wrong_sums@1")
+    assert ["loses gradients" in case["reason"] for case in machine.result()["cases"]] == [True] * 2

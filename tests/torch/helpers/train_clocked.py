@@ -17,11 +17,13 @@ import torch
 import torch.distributed as dist
 import virtual_clock
 from stand_in import stand_in_for
-from torch.distributed.fsdp import fully_shard
+from torch.distributed.fsdp import MixedPrecisionPolicy, fully_shard
 
 # ci/setup.sh keeps the rivals apart, because Transformers and Lightning behave differently where they find DeepSpeed.
 sys.path.append(str(Path(__file__).resolve().parents[3] / ".venv-torch/rivals"))
 os.environ.update(DS_ACCELERATOR="cpu", OTEL_SDK_DISABLED="true")
+
+DTYPES = {"fp32": torch.float32, "bf16": torch.bfloat16, "fp16": torch.float16}
 
 
 def import_megatron():
@@ -79,11 +81,13 @@ def joined_layers(model, profile, unit_bytes):
     return units[1:]
 
 
-def fsdp(model, profile, reshard_after_forward=True, unit_bytes=None, prefetch=1, reduce_scatter_buffers=1):
+def fsdp(model, profile, reshard_after_forward=True, unit_bytes=None, prefetch=1, reduce_scatter_buffers=1,
+         param_dtype="fp32"):
+    policy = MixedPrecisionPolicy(param_dtype=DTYPES[param_dtype], reduce_dtype=torch.float32)
     units = joined_layers(model, profile, unit_bytes) if unit_bytes else blocks_of(model)
     for unit in units:
-        fully_shard(unit if unit[1:] else unit[0], reshard_after_forward=reshard_after_forward)
-    fully_shard(model)
+        fully_shard(unit if unit[1:] else unit[0], reshard_after_forward=reshard_after_forward, mp_policy=policy)
+    fully_shard(model, mp_policy=policy)
     if prefetch == "all":
         model.set_modules_to_forward_prefetch([unit[0] for unit in units])
     if reduce_scatter_buffers != 1:
@@ -92,7 +96,8 @@ def fsdp(model, profile, reshard_after_forward=True, unit_bytes=None, prefetch=1
     return plain_step(model)
 
 
-def megatron(model, _profile, bucket_size=None, distributed_optimizer=False, pad_for_high_bandwidth=False):
+def megatron(model, _profile, bucket_size=None, distributed_optimizer=False, pad_for_high_bandwidth=False,
+             param_dtype="fp32"):
     """Megatron's optimizer needs CUDA, so the all-reduce of its norm stands for it."""
     core = import_megatron()
     torch.cuda.current_device = lambda: "cpu"
@@ -100,9 +105,10 @@ def megatron(model, _profile, bucket_size=None, distributed_optimizer=False, pad
     core.parallel_state.initialize_model_parallel(create_gloo_process_groups=False)
     settings = core.distributed.DistributedDataParallelConfig(
         bucket_size=bucket_size, overlap_grad_reduce=True, use_distributed_optimizer=distributed_optimizer,
-        overlap_param_gather=distributed_optimizer, pad_buckets_for_high_nccl_busbw=pad_for_high_bandwidth)
+        overlap_param_gather=distributed_optimizer, pad_buckets_for_high_nccl_busbw=pad_for_high_bandwidth,
+        grad_reduce_in_fp32=True)
     model = core.distributed.DistributedDataParallel(
-        core.transformer.TransformerConfig(num_layers=1, num_attention_heads=1), settings, model)
+        core.transformer.TransformerConfig(num_layers=1, num_attention_heads=1), settings, model.to(DTYPES[param_dtype]))
 
     def step():
         model.zero_grad_buffer()

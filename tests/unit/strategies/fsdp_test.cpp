@@ -171,7 +171,9 @@ TEST(Fsdp, SaysWhatAReplayNeeds) {
   const TimeModel accumulating(profile);
   EXPECT_EQ(Fsdp().replay_obstacle(options, &accumulating), "needs a step of one micro-batch");
   options.set("param_dtype", "bf16");
-  EXPECT_EQ(Fsdp().replay_obstacle(options), "needs param_dtype=auto");
+  EXPECT_EQ(Fsdp().replay_obstacle(options), "");
+  options.set("reduce_dtype", "bf16");
+  EXPECT_EQ(Fsdp().replay_obstacle(options), "needs reduce_dtype=auto");
 }
 
 }  // namespace

@@ -39,8 +39,8 @@ TEST(StrategyRegistry, MakesEveryStrategyUnderItsId) {
 
 TEST(StrategyRegistry, UnknownIdNamesTheNearest) {
   EXPECT_THAT(
-      [] { static_cast<void>(make_strategy("mgwfbp")); },
-      ThrowsMessage<InputError>(AllOf(HasSubstr("strategy 'mgwfbp'"), HasSubstr("'mg_wfbp'"))));
+      [] { static_cast<void>(make_strategy("mg_wfb")); },
+      ThrowsMessage<InputError>(AllOf(HasSubstr("strategy 'mg_wfb'"), HasSubstr("'mg_wfbp'"))));
 }
 
 TEST(Strategy, ErrorsOfOptionsNameTheStrategy) {

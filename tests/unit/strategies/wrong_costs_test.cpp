@@ -61,6 +61,26 @@ TEST(RobustLine, IgnoresAnyOneWrongPoint) {
   EXPECT_EQ(fit_robust_line({{{64, 5}}}), (LinearCost{5, 0}));
 }
 
+// Like those of nccl-tests, this table is cheaper for tiny and for huge messages than between them.
+TEST(RobustLine, FollowsTheSizesThatBucketsCanHaveDespiteNoise) {
+  Profile profile = model_on_link("resnet50", 1, 1e5);
+  const TimeModel truth(profile);
+  const std::size_t tensors = truth.tensor_count();
+  SplitMix64 random(2);
+  for (int run = 0; run < 100; ++run) {
+    MeasuredCost table;
+    for (Bytes bytes = 8; bytes <= Bytes{1} << 40; bytes *= 2) {
+      const double share = bytes < 2048 || bytes > 1 << 27 ? 0.6 : 1;
+      const double noise = 1 + 0.05 * test::normal(random);
+      table.points.emplace_back(bytes, share * noise * truth.dense_line()->at(bytes));
+    }
+    profile.all_reduce->isolated = table;
+    const TimeModel fitted = TimeModel(profile).with_fitted_transfers().value();
+    EXPECT_NEAR(fitted.transfer(0, tensors) / truth.transfer(0, tensors), 1, 0.1);
+    EXPECT_NEAR(fitted.transfer(0, 1) / truth.transfer(0, 1), 1, 0.1);
+  }
+}
+
 TEST(PublishedRules, SurviveANoisyTableUnlessTheyAreToldToFollowIt) {
   Profile profile = model_on_link("resnet50", 1.7, 1e6);
   const TimeModel truth(profile);

@@ -26,7 +26,8 @@ CaseRecord ranked_case(std::size_t samples, std::int64_t cap = 1) {
 TEST(Ranking, TellsRowsApartByTheOptionsThatDiffer) {
   EXPECT_THAT(ranking({ranked_case(5, 1), ranked_case(5, 2)}),
               ContainsRegex("ddp cap_bytes=1  .*ddp cap_bytes=2  "));
-  EXPECT_THAT(ranking({ranked_case(5)}), Not(HasSubstr("cap_bytes")));
+  EXPECT_THAT(ranking({ranked_case(5)}), HasSubstr("ddp cap_bytes=1  "))
+      << "a bare `ddp` is the default";
   CaseRecord listed = ranked_case(5);
   listed.options.set("caps", std::string("1,2"));
   EXPECT_THAT(ranking({ranked_case(5), listed}), HasSubstr("ddp caps=1,2  "));
@@ -41,7 +42,7 @@ TEST(Ranking, CountsAGroupOfTwoPhasesOnce) {
   CaseRecord record = ranked_case(5);
   record.plan.groups = {{0, 3, Collective::kReduceScatter, {}},
                         {0, 3, Collective::kAllGather, BeforeForward{}}};
-  EXPECT_THAT(ranking({record}), ContainsRegex("ddp +1 "));
+  EXPECT_THAT(ranking({record}), ContainsRegex("ddp cap_bytes=1 +1 "));
 }
 
 TEST(Ranking, SaysWhenCompressingSendsMore) {
@@ -78,7 +79,8 @@ TEST(Ranking, SaysAboveTheTableWhatDisturbedARunAndWhatToDo) {
   EXPECT_THAT(
       ranking({flagged_case(2, "budget", {"few_samples", "machine_bound", "unstable"}),
                flagged_case(4, "budget", {"few_samples"}), flagged_case(10, "target", {})}),
-      StartsWith("Do not trust the times of `ddp` and `ddp`: 2 of 3 cases got only 2 to 4 samples, "
+      StartsWith("Do not trust the times of `ddp cap_bytes=1` and `ddp cap_bytes=1`: 2 of 3 cases "
+                 "got only 2 to 4 samples, "
                  "1 measured this "
                  "machine instead of the emulated link and 1 did not settle during warm-up, so run "
                  "again on an idle machine with a larger --budget, or emulate a slower link.\n"
@@ -102,7 +104,7 @@ TEST(Ranking, HasNoSuchSentenceAboveAHealthyTable) {
   other.workload = "other";
   EXPECT_THAT(ranking({healthy, other}), Not(HasSubstr("Do not trust")));
   EXPECT_THAT(summary_of_run({healthy, other}),
-              HasSubstr("Do not trust the time of `ddp` on other: 1 of 2"));
+              HasSubstr("Do not trust the time of `ddp cap_bytes=1` on other: 1 of 2"));
 }
 
 TEST(Ranking, DoubtsNoTimesThatItDoesNotShow) {

@@ -47,5 +47,13 @@ TEST(OverlapCosts, TheSlowdownStaysWithinItsLimits) {
   EXPECT_EQ(fit_overlap_costs(one_tensor, one_tensor).bucket_overhead_ns, 0);
 }
 
+TEST(OverlapCosts, QueueingIgnoresOneDisturbedRoundAndIsNeverNegative) {
+  std::vector<OverlapSample> rounds{
+      {.queueing_ns = 3e5}, {.queueing_ns = 9e6}, {.queueing_ns = 2e5}};
+  EXPECT_EQ(fit_overlap_costs(rounds, rounds).queueing_ns, 3e5);
+  rounds = {{.queueing_ns = -1e4}};
+  EXPECT_EQ(fit_overlap_costs(rounds, rounds).queueing_ns, 0);
+}
+
 }  // namespace
 }  // namespace mergewise

@@ -165,6 +165,22 @@ TEST_P(ReplayerBuffers, ALostElementIsNamed) {
               ThrowsMessage<VerificationError>(HasSubstr("'scatter' on rank 0: bucket 0, tensor")));
 }
 
+TEST(GatheredWeights, AShardThatNeverArrivesIsNamed) {
+  const auto device = make_host_device();
+  for (const int ranks : {1, 3}) {
+    EmulatedRanks communicator(ranks, nullptr, {});
+    GatheredWeights weights(*device, communicator, 10, 2);
+    const WeightMessages messages = weights.prepare(DType::kBfloat16, {{}, {9}, {1}});
+    weights.fill_own_shards(messages);
+    if (ranks == 1) {
+      EXPECT_NO_THROW(weights.check(messages, "fsdp"));
+    } else {
+      EXPECT_THAT([&] { weights.check(messages, "fsdp"); },
+                  ThrowsMessage<VerificationError>(HasSubstr("bucket 1, bf16 weight 3 is 0")));
+    }
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Both, ReplayerBuffers, testing::Values(Buffers::kSlice, Buffers::kCopy));
 
 // The stream of one role ignores its waits. The other stream starts only once that one is idle.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/simulator/simulation_summary.hpp"
+#include "bench/simulator/terminal/simulation_summary.hpp"
 
 #include "bench/core/median.hpp"
 #include "bench/core/table.hpp"
@@ -9,7 +9,9 @@
 #include "bench/simulator/advice/advice_text.hpp"
 #include "bench/simulator/memory_fit.hpp"
 #include "bench/simulator/simulation_notes.hpp"
-#include "bench/simulator/simulation_ranking.hpp"
+#include "bench/simulator/terminal/simulation_ranking.hpp"
+#include "bench/verdict/cluster_text.hpp"
+#include "bench/verdict/headline_text.hpp"
 #include "bench/verdict/step_evidence.hpp"
 #include "bench/verdict/summary_tables.hpp"
 
@@ -185,6 +187,9 @@ std::string simulated_scores(const Result& result) {
     const std::string table = scores_table(result.cases, result.verdict, headline.compressor);
     if (!table.empty()) text += table + "\n";
   }
+  // A table does not say what it takes to gather 16-bit weights.
+  if (!text.empty() && std::ranges::any_of(result.verdict.rows, &CaseRow::half_weights))
+    text += headlines_text(result.cases, result.verdict) + "\n";
   return text;
 }
 
@@ -214,6 +219,9 @@ std::string simulation_text(const Result& result, bool all) {
   };
   if (std::ranges::all_of(cases, skipped_alike)) return "";
   const std::string advice = advice_text(*result.advice);
+  const std::string clusters = cluster_tables(cases, result.verdict);
+  if (!all && !clusters.empty())
+    return modeled_costs_text(cases) + scaled_costs_text(cases) + clusters;
   if (!all && !advice.empty()) {
     return skipped_scenarios(result) + advice;
   }
@@ -222,7 +230,7 @@ std::string simulation_text(const Result& result, bool all) {
          fit_to_terminal(few ? simulated_ranking(result)
                              : simulated_summary(result) + plan_notes(cases, result.verdict.rows) +
                                    "\n") +
-         simulated_scores(result);
+         (clusters.empty() ? simulated_scores(result) : clusters);
 }
 
 }  // namespace mergewise

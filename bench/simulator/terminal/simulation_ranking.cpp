@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/simulator/simulation_ranking.hpp"
+#include "bench/simulator/terminal/simulation_ranking.hpp"
 
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"

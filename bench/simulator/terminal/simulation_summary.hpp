@@ -14,7 +14,7 @@ namespace mergewise {
 [[nodiscard]] std::string simulated_summary(const Result& result);
 
 /// Returns the advice. With `all`, or without advice, the strategies' ranking or summary precedes
-/// it.
+/// it. The rankings of clusters take the place of both, or follow them with `all`.
 [[nodiscard]] std::string simulation_text(const Result& result, bool all);
 
 }  // namespace mergewise
