@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The three papers' strategies return the buckets that their authors' code returned (tests/golden/README.md)."""
+
+import json
+from collections import Counter
+
+import pytest
+from processes import ROOT
+
+MODELS = ("resnet50", "inception_v3", "densenet121", "bert_base")
+# By how many percent our step may be longer than that of the authors' plan, for each known reason.
+ALLOWED = {"first_tensor": (-0.5, 0.5), "bisection": (-1.2, 1e-6)}
+
+
+def recorded(model):
+    return json.loads((ROOT / f"tests/golden/authors_plans/{model}.json").read_text())
+
+
+@pytest.mark.parametrize("model", MODELS)
+def test_our_plans_are_the_authors_or_differ_as_known(program, tmp_path, model):
+    document, profile, theirs = recorded(model), tmp_path / "profile.json", tmp_path / "theirs.json"
+
+    def plan(strategy, options):
+        flags = [f"--option={name}={value}" for name, value in options.items()]
+        return program.json("plan", "--profile", profile, "--strategy", strategy, *flags, "--json")
+
+    for case in document["cases"]:
+        profile.write_text(json.dumps(document["profile"] | document["costs"][case["costs"]]))
+        ours, known = plan(case["strategy"], case["options"]), case.get("differs")
+        assert ours["groups"] == (known["ours"] if known else case["authors"]), (case["source"], case["costs"])
+        if known:
+            theirs.write_text(json.dumps({"schema": ours["schema"], "groups": case["authors"]}))
+            percent = 100 * (ours["iteration_ns"] / plan("plan", {"file": theirs})["iteration_ns"] - 1)
+            least, most = ALLOWED[known["why"]]
+            assert least <= percent <= most and percent == pytest.approx(known["step_percent"], abs=0.001)
+
+
+def test_the_manual_gives_the_counts():
+    cases = [case for model in MODELS for case in recorded(model)["cases"]]
+    identical = Counter(case["source"] for case in cases if "differs" not in case)
+    sources = json.loads((ROOT / "tests/golden/authors_plans/sources.json").read_text())
+    lines = (ROOT / "docs/validation.md").read_text().splitlines()
+    for source, total in Counter(case["source"] for case in cases).items():
+        assert any(sources[source]["repository"] in line and f"{identical[source]} of {total}" in line for line in lines)
