@@ -30,13 +30,24 @@ HOSTS = ["tests/launchers/*", "ci/tests/test_cluster.py", "ci/tests/test_beside_
 PACKAGES = ["ci/tests/test_install.py", "ci/tests/test_wheel.py", "ci/tests/test_bundle.py"]
 PAGES = ["tests/browser/*", "tests/torch/test_tutorial.py"]
 TRAINING = ["tests/torch/*", "ci/tests/test_beside_ddp.py", "ci/tests/test_compression_steps.py"]
-PLANS_IN_TRAINING = ["tests/torch/test_tune*", "tests/torch/test_find_buckets*", "tests/torch/test_merge_plan.py",
-                     "tests/torch/test_defer_updates_clock.py"]
+PLANS_IN_TRAINING = [
+    "tests/torch/test_tune*",
+    "tests/torch/test_find_buckets*",
+    "tests/torch/test_merge_plan.py",
+    "tests/torch/test_defer_updates_clock.py",
+]
 ADVISED_CODE = ["tests/torch/test_sharded.py", "tests/torch/test_advised_code.py"]
 MODELS = ["tests/torch/test_networks.py", "tests/torch/test_sharded.py", "tests/torch/shapes/*", "python/tests/*"]
 MEASURING = [*BINARY, *GPU, *HOSTS, "asan"]
-PLANNING = [*BINARY, *GPU, *PLANS_IN_TRAINING, "tests/torch/test_sharded.py",
-            "tests/torch/test_real_frameworks.py", "ci/tests/test_install.py", "asan"]
+PLANNING = [
+    *BINARY,
+    *GPU,
+    *PLANS_IN_TRAINING,
+    "tests/torch/test_sharded.py",
+    "tests/torch/test_real_frameworks.py",
+    "ci/tests/test_install.py",
+    "asan",
+]
 ANALYSIS = [*BINARY, *PAGES]
 ADVISING = [*ANALYSIS, *ADVISED_CODE, "*/test_measuring_commands.py"]
 
@@ -75,18 +86,36 @@ RULES: dict[str, list[str]] = {
     "bench/distributed/*": [*MEASURING, "tsan"],
     "bench/cli/*": [*MEASURING, *PAGES, *PACKAGES, *MODELS, *PLANS_IN_TRAINING],
     "bench/micro/*": [*GPU, "tests/tracking/*"],
-    "bench/experiments/*": ["ci/tests/test_beside_ddp.py", "ci/tests/test_compression_steps.py",
-                            "tests/torch/test_priority_training.py"],
+    "bench/experiments/*": [
+        "ci/tests/test_beside_ddp.py",
+        "ci/tests/test_compression_steps.py",
+        "tests/torch/test_priority_training.py",
+    ],
     "kernels/compute/*": [*BINARY, *GPU, *PACKAGES, "asan", "tsan"],
     "kernels/*": [*BINARY, *GPU, *PACKAGES, *TRAINING, "asan", "tsan"],
     "configs/*": [*BINARY, *GPU, *PAGES, *PACKAGES, "tests/torch/test_sharded.py"],
-    "python/mergewise_cli/*": ["python/tests/*", "reports/tests/*", "tests/cli/*", "tests/tracking/*",
-                               "ci/tests/test_wheel.py"],
-    "python/mergewise_export/*": ["python/tests/*", "tests/torch/shapes/*", "tests/cli/test_help.py",
-                                  "ci/tests/test_wheel.py"],
+    "python/mergewise_cli/*": [
+        "python/tests/*",
+        "reports/tests/*",
+        "tests/cli/*",
+        "tests/tracking/*",
+        "ci/tests/test_wheel.py",
+    ],
+    "python/mergewise_export/*": [
+        "python/tests/*",
+        "tests/torch/shapes/*",
+        "tests/cli/test_help.py",
+        "ci/tests/test_wheel.py",
+    ],
     "python/mergewise*": [*TRAINING, "tests/cli/test_selftest.py", "ci/tests/test_wheel.py", "ci/tests/test_site.py"],
-    "reports/mergewise*": ["reports/tests/*", "tests/cli/*", "tests/tracking/*", "tests/emulation/cli/*", *PAGES,
-                           "ci/tests/test_wheel.py"],
+    "reports/mergewise*": [
+        "reports/tests/*",
+        "tests/cli/*",
+        "tests/tracking/*",
+        "tests/emulation/cli/*",
+        *PAGES,
+        "ci/tests/test_wheel.py",
+    ],
     "examples/time_step.py": ["tests/torch/test_timing_snippet.py"],
     "examples/*.py": ["tests/torch/test_tune_frameworks.py"],
     "examples/selftest.ipynb": ["ci/tests/test_wheel.py"],
@@ -185,8 +214,10 @@ def select(paths: Iterable[str], sources: Mapping[str, str]) -> set[tuple[str, s
     def concerned(names: Iterable[str]) -> list[str]:
         return [name for name in names if any(fnmatchcase(name, pattern) for pattern in patterns)]
 
-    return {*((part, "cpp") for part in concerned(CPP_PARTS)),
-            *((part, file) for file in concerned(filter(is_test, sources)) for part in parts_of(file))}
+    return {
+        *((part, "cpp") for part in concerned(CPP_PARTS)),
+        *((part, file) for file in concerned(filter(is_test, sources)) for part in parts_of(file)),
+    }
 
 
 def main(arguments: list[str]) -> int:

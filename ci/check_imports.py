@@ -107,8 +107,10 @@ def package_violations(root: Path) -> Iterator[str]:
 def layer_violations(root: Path) -> Iterator[str]:
     source = root / "python"
     files = {module_name(file.relative_to(source)): file for file in sorted((source / PACKAGE).rglob("*.py"))}
-    graph = {module: dict(imports_of(file, module_name(file.parent.relative_to(source)), set(files)))
-             for module, file in files.items()}
+    graph = {
+        module: dict(imports_of(file, module_name(file.parent.relative_to(source)), set(files)))
+        for module, file in files.items()
+    }
     for module, imported in graph.items():
         path, user = files[module].relative_to(root), part_of(module)
         if user not in LEVELS:

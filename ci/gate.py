@@ -61,8 +61,11 @@ def python_api() -> list[str]:
     sys.path.insert(0, str(ROOT / "python"))
     packages = map(importlib.import_module, ("mergewise", "mergewise_torch"))
     public = {name: getattr(package, name) for package in packages for name in package.__all__}
-    return [name for name, value in public.items()
-            if callable(value) and not (isinstance(value, type) and issubclass(value, Exception))]
+    return [
+        name
+        for name, value in public.items()
+        if callable(value) and not (isinstance(value, type) and issubclass(value, Exception))
+    ]
 
 
 def patterns_of(listing: Listing) -> list[str]:

@@ -108,9 +108,10 @@ def options(kind: str) -> str:
             others = quoted(choice for choice in option["choices"] if choice != option["default"])
             row = (f"`{option['name']}`", f"`{option['default']}`", others, option["summary"])
             owners.setdefault(row, []).append(entry["id"])
-    return table(["of", "option", "default", "other words", "meaning"],
-                 (["all" if len(names) == len(listed()[kind]) else quoted(names), *row]
-                  for row, names in owners.items()))
+    return table(
+        ["of", "option", "default", "other words", "meaning"],
+        (["all" if len(names) == len(listed()[kind]) else quoted(names), *row] for row, names in owners.items()),
+    )
 
 
 @functools.cache
@@ -152,8 +153,10 @@ def keys_of(node: Node) -> Iterator[tuple[str, Node, bool]]:
 
 
 def range_of(node: Node) -> str:
-    low, high = (re.sub(r"(?<=^1)0{6,}$", lambda zeros: f"e{len(zeros[0])}", str(node.get(end))).replace("e-0", "e-")
-                 for end in ("minimum", "maximum"))
+    low, high = (
+        re.sub(r"(?<=^1)0{6,}$", lambda zeros: f"e{len(zeros[0])}", str(node.get(end))).replace("e-0", "e-")
+        for end in ("minimum", "maximum")
+    )
     return f"{low} to {high}"
 
 
@@ -272,14 +275,31 @@ def config_readers() -> str:
 
 
 def variables(group: str) -> str:
-    return table(["variable", "meaning"], ([f"`{name}`", node["description"]]
-                                           for name, node, _ in keys_of(schema("environment"))
-                                           if node["x-group"] == group))
+    return table(
+        ["variable", "meaning"],
+        (
+            [f"`{name}`", node["description"]]
+            for name, node, _ in keys_of(schema("environment"))
+            if node["x-group"] == group
+        ),
+    )
 
 
 KINDS: dict[str, Callable[..., str]] = {
-    kind.__name__: kind for kind in (commands, command_summaries, ids, options, file_format, file_section, file_part,
-                                     config_keys, config_readers, variables)}
+    kind.__name__: kind
+    for kind in (
+        commands,
+        command_summaries,
+        ids,
+        options,
+        file_format,
+        file_section,
+        file_part,
+        config_keys,
+        config_readers,
+        variables,
+    )
+}
 
 
 def generated(marker: str) -> str:

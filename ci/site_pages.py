@@ -43,8 +43,9 @@ def text_of(page: Path) -> str:
     text = page.read_text(encoding="utf-8")
     if not re.search(r"(?m)^<!-- site: ", text):
         return text
-    done = subprocess.run([sys.executable, ROOT / "ci/reference.py", "--site", page], capture_output=True,
-                          encoding="utf-8", check=False)
+    done = subprocess.run(
+        [sys.executable, ROOT / "ci/reference.py", "--site", page], capture_output=True, encoding="utf-8", check=False
+    )
     if done.returncode != 0:
         LOG.warning("%s lacks its generated parts: %s", page.relative_to(ROOT), done.stderr.strip())
         return text
@@ -82,11 +83,18 @@ def python_api() -> str:
     """The calls of `mergewise` and then its classes, the rest of `mergewise_torch`, and the callbacks."""
     main = sorted(exported("mergewise"), key=lambda name: (name[0].isupper(), name.endswith("Error"), name))
     callbacks = sorted((ROOT / "python/mergewise_torch/callbacks").glob("[!_]*.py"))
-    names = [*(f"mergewise.{name}" for name in main),
-             *(f"mergewise_torch.{name}" for name in exported("mergewise_torch") if name not in main),
-             *(f"mergewise_torch.callbacks.{file.stem}" for file in callbacks)]
-    return "\n\n".join(["# Python API", "The [PyTorch guide](../pytorch.md) shows how these are used.",
-                        *(f"::: {name}" for name in names)])
+    names = [
+        *(f"mergewise.{name}" for name in main),
+        *(f"mergewise_torch.{name}" for name in exported("mergewise_torch") if name not in main),
+        *(f"mergewise_torch.callbacks.{file.stem}" for file in callbacks),
+    ]
+    return "\n\n".join(
+        [
+            "# Python API",
+            "The [PyTorch guide](../pytorch.md) shows how these are used.",
+            *(f"::: {name}" for name in names),
+        ]
+    )
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:

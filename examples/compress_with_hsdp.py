@@ -44,7 +44,9 @@ copies = [torch.empty_like(weights) for _ in range(dist.get_world_size())]
 dist.all_gather(copies, weights)
 if dist.get_rank() == 0:
     dense = 4 * STEPS * weights.numel() / mesh["shard"].size()
-    print(f"{compression.lossy_steps} of {compression.steps} steps were compressed, to "
-          f"{compression.bytes_sent / dense:.2f} of the bytes. The loss went from {losses[0]:.2f} to {losses[-1]:.2f}. "
-          f"The replicas {'are equal' if all(map(weights.equal, copies)) else 'differ'}.")
+    print(
+        f"{compression.lossy_steps} of {compression.steps} steps were compressed, to "
+        f"{compression.bytes_sent / dense:.2f} of the bytes. The loss went from {losses[0]:.2f} to {losses[-1]:.2f}. "
+        f"The replicas {'are equal' if all(map(weights.equal, copies)) else 'differ'}."
+    )
 dist.destroy_process_group()

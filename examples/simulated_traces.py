@@ -43,8 +43,18 @@ class Job:
         self.in_graph = False
 
     def _add(self, rank: int, category: str, name: str, start: float, end: float, **arguments: Any) -> None:
-        self.events[rank].append({"ph": "X", "cat": category, "name": name, "pid": 500 + rank, "tid": 1,
-                                  "ts": round(1e12 + start, 2), "dur": round(end - start, 2), "args": arguments})
+        self.events[rank].append(
+            {
+                "ph": "X",
+                "cat": category,
+                "name": name,
+                "pid": 500 + rank,
+                "tid": 1,
+                "ts": round(1e12 + start, 2),
+                "dur": round(end - start, 2),
+                "args": arguments,
+            }
+        )
 
     def pause(self, duration: Duration) -> None:
         self.host = [at + _of(duration, rank) * (rank in self.active) for rank, at in enumerate(self.host)]
@@ -77,12 +87,25 @@ class Job:
         for group in groups or [self.active]:
             starts = [max(self.host[rank] + 3, self.free[rank][MAIN], self.free[rank][stream] + 1) for rank in group]
             end = max(starts) + 30 + self.per_mib * size / MIB
-            known = {"Collective name": name, "In msg nelems": size // 4, "dtype": "Float", "Group size": len(group),
-                     "Process Group Ranks": str(list(group))}
+            known = {
+                "Collective name": name,
+                "In msg nelems": size // 4,
+                "dtype": "Float",
+                "Group size": len(group),
+                "Process Group Ranks": str(list(group)),
+            }
             for rank, start in zip(group, starts, strict=True):
                 self.free[rank][stream] = end
-                self._add(rank, "kernel", "ncclDevKernel_Generic", start, end, stream=stream,
-                          correlation=self.launches, **({} if self.in_graph else known))
+                self._add(
+                    rank,
+                    "kernel",
+                    "ncclDevKernel_Generic",
+                    start,
+                    end,
+                    stream=stream,
+                    correlation=self.launches,
+                    **({} if self.in_graph else known),
+                )
 
     def wait(self, stream: int = BUCKETS) -> None:
         for rank in self.active:
@@ -92,8 +115,16 @@ class Job:
         with self.span("enumerate(DataLoader)#_MultiProcessingDataLoaderIter.__next__"):
             self.pause(duration)
 
-    def ddp_pass(self, layer: Duration = 2000, *, sizes: Sequence[int] = (1, 8, 16, 25), send: bool = True,
-                 blocking: bool = False, groups: Groups = None, module: str = "DistributedDataParallel") -> None:
+    def ddp_pass(
+        self,
+        layer: Duration = 2000,
+        *,
+        sizes: Sequence[int] = (1, 8, 16, 25),
+        send: bool = True,
+        blocking: bool = False,
+        groups: Groups = None,
+        module: str = "DistributedDataParallel",
+    ) -> None:
         """Runs a forward and a backward pass. Each layer has a bucket of its own, whose size is in MiB."""
         with self.span(f"{module}.forward"):
             self.kernel(lambda rank: len(sizes) * _of(layer, rank))
@@ -133,8 +164,14 @@ class Job:
                 self.host = [max(at, free[MAIN]) for at, free in zip(self.host, self.free, strict=True)]
 
     def traces(self) -> list[dict[str, Any]]:
-        return [{"distributedInfo": {"backend": "nccl", "rank": rank, "world_size": len(self.ranks)},
-                 "host_name": f"node{rank // self.per_host}", "traceEvents": self.events[rank]} for rank in self.ranks]
+        return [
+            {
+                "distributedInfo": {"backend": "nccl", "rank": rank, "world_size": len(self.ranks)},
+                "host_name": f"node{rank // self.per_host}",
+                "traceEvents": self.events[rank],
+            }
+            for rank in self.ranks
+        ]
 
 
 def main() -> None:

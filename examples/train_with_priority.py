@@ -28,8 +28,10 @@ from torch.utils._pytree import tree_leaves
 
 MakeOptimizer = Callable[[list[torch.nn.Parameter]], torch.optim.Optimizer]
 SEGMENT_ELEMENTS = 2**16
-ONE_BACKWARD_PASS = ("each step takes one backward pass outside of no_sync(), which must reach every parameter once: "
-                     "freeze unused parameters")
+ONE_BACKWARD_PASS = (
+    "each step takes one backward pass outside of no_sync(), which must reach every parameter once: "
+    "freeze unused parameters"
+)
 
 
 def all_to_all(received: torch.Tensor, sent: torch.Tensor, group: Any) -> None:
@@ -39,8 +41,12 @@ def all_to_all(received: torch.Tensor, sent: torch.Tensor, group: Any) -> None:
     earlier: list[Any] = []
     for begin in range(0, sent.shape[1] + SEGMENT_ELEMENTS, SEGMENT_ELEMENTS):
         part = slice(begin, begin + SEGMENT_ELEMENTS)
-        started = [call(rows[peer, part], peer, group) for call, rows in ((dist.irecv, received), (dist.isend, sent))
-                   for peer in peers if begin < sent.shape[1]]
+        started = [
+            call(rows[peer, part], peer, group)
+            for call, rows in ((dist.irecv, received), (dist.isend, sent))
+            for peer in peers
+            if begin < sent.shape[1]
+        ]
         for transfer in earlier:
             transfer.wait()
         earlier = started
@@ -78,9 +84,11 @@ class Bucket:
         self.shards = torch.zeros(ranks, -(-sum(sizes) // ranks), dtype=dtype)
         self.own_shard = self.shards[dist.get_rank()]
         self.received = torch.zeros_like(self.shards) if halved else self.shards
-        parts = self.shards.view(-1)[:sum(sizes)].split(sizes)
-        self.views = {parameter: view.as_strided(parameter.shape, torch.empty_like(parameter).stride())
-                      for parameter, view in zip(parameters, parts, strict=True)}
+        parts = self.shards.view(-1)[: sum(sizes)].split(sizes)
+        self.views = {
+            parameter: view.as_strided(parameter.shape, torch.empty_like(parameter).stride())
+            for parameter, view in zip(parameters, parts, strict=True)
+        }
         self.classes = {parameter: type(parameter) for parameter in parameters}
         self.checksums: dict[torch.nn.Parameter, str] = {}  # It has the gradients that were copied in this step.
         self.arrival: Future[None] = Future()
@@ -95,8 +103,10 @@ class Bucket:
 
     def note_settings(self) -> None:
         """A schedule changes the learning rate before the update runs, so the update needs the step's own."""
-        self.settings = [{key: copy.deepcopy(value) for key, value in group.items() if key != "params"}
-                         for group in self.optimizer.param_groups]
+        self.settings = [
+            {key: copy.deepcopy(value) for key, value in group.items() if key != "params"}
+            for group in self.optimizer.param_groups
+        ]
 
     def defer_update(self, scale: float) -> None:
         for parameter in self.views:
@@ -134,19 +144,25 @@ class PlanFollower:
         if any(parameter.device.type != "cpu" for parameter in model.parameters()):
             raise ValueError("this example trains only on CPUs: on GPUs, use DDP with mergewise.defer_updates()")
         if differing := named.keys() ^ set(plan["tensors"]):
-            raise ValueError(f"the plan and the model differ in '{min(differing)}': freeze unused parameters with "
-                             "requires_grad_(False), or make the plan for this model")
+            raise ValueError(
+                f"the plan and the model differ in '{min(differing)}': freeze unused parameters with "
+                "requires_grad_(False), or make the plan for this model"
+            )
         for tensor in (*model.parameters(), *model.buffers()):
             dist.broadcast(packed := tensor.detach().contiguous(), 0)
             if not torch.equal(packed, tensor):
                 tensor.detach().copy_(packed)
         # Where no order pays, the plan has no `sends`, and its buckets go in ready order.
-        halved = ({(send["begin"], send["end"]): send.get("collective") == "reduce_scatter"
-                   for send in plan.get("sends", []) if send.get("collective") != "all_gather" and not send.get("norm")}
-                  or dict.fromkeys(zip([0, *plan["groups"]], plan["groups"], strict=False), False))
+        halved = {
+            (send["begin"], send["end"]): send.get("collective") == "reduce_scatter"
+            for send in plan.get("sends", [])
+            if send.get("collective") != "all_gather" and not send.get("norm")
+        } or dict.fromkeys(zip([0, *plan["groups"]], plan["groups"], strict=False), False)
         self.can_clip = list(halved) == sorted(halved)
-        self.buckets = [Bucket([named[name] for name in plan["tensors"][begin:end]], halved[begin, end], make_optimizer)
-                        for begin, end in halved]
+        self.buckets = [
+            Bucket([named[name] for name in plan["tensors"][begin:end]], halved[begin, end], make_optimizer)
+            for begin, end in halved
+        ]
         self.optimizers = [bucket.optimizer for bucket in self.buckets]
         self.sent, self.syncing = 0, True
         self.loop_calls_step: bool | None = None
@@ -169,8 +185,10 @@ class PlanFollower:
     def step(self, max_norm: float | None = None) -> float | None:
         """With `max_norm`, returns the global norm of the gradients before clipping."""
         if max_norm is not None and not self.can_clip:
-            raise ValueError("this plan updates some buckets before it sums others, so it cannot clip: plan with "
-                             "`--strategy deferred_gather`")
+            raise ValueError(
+                "this plan updates some buckets before it sums others, so it cannot clip: plan with "
+                "`--strategy deferred_gather`"
+            )
         if self.sent < len(self.buckets) or self.loop_calls_step is False:
             raise RuntimeError(ONE_BACKWARD_PASS)
         self.loop_calls_step = True
@@ -213,13 +231,17 @@ class PlanFollower:
         sent = [(parameter.grad, noted) for bucket in self.buckets for parameter, noted in bucket.checksums.items()]
         # A loop without step() may have cleared all gradients for its next pass.
         if any(now is None or checksum(now) != noted for now, noted in sent) and (
-                self.loop_calls_step or any(now is not None and now.any() for now, _ in sent)):
-            raise RuntimeError("the gradients were changed or dropped after they were sent: clip them with "
-                               "step(max_norm), or use DDP with mergewise.defer_updates()")
+            self.loop_calls_step or any(now is not None and now.any() for now, _ in sent)
+        ):
+            raise RuntimeError(
+                "the gradients were changed or dropped after they were sent: clip them with "
+                "step(max_norm), or use DDP with mergewise.defer_updates()"
+            )
         for bucket in reversed(self.buckets):
             if bucket.halved:
-                bucket.arrival = self.link.submit(all_to_all, bucket.shards, bucket.own_shard.expand_as(bucket.shards),
-                                                  self.group)
+                bucket.arrival = self.link.submit(
+                    all_to_all, bucket.shards, bucket.own_shard.expand_as(bucket.shards), self.group
+                )
             bucket.defer_update(scale)
         self.sent = 0
 

@@ -25,6 +25,14 @@ model, samples, steps = from_command_line()
 task = Task(model)
 tuning = mergewise.tune(task)
 
-trainer = lightning.Trainer(strategy="ddp", devices=2, max_steps=steps, accumulate_grad_batches=2, logger=False,
-                            enable_checkpointing=False, enable_progress_bar=False, enable_model_summary=False)
+trainer = lightning.Trainer(
+    strategy="ddp",
+    devices=2,
+    max_steps=steps,
+    accumulate_grad_batches=2,
+    logger=False,
+    enable_checkpointing=False,
+    enable_progress_bar=False,
+    enable_model_summary=False,
+)
 trainer.fit(task, torch.utils.data.DataLoader(samples, batch_size=4))

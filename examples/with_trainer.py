@@ -13,6 +13,14 @@ tuning = mergewise.tune(model)
 
 with tempfile.TemporaryDirectory() as directory:
     on_cpu = {} if torch.cuda.is_available() else {"use_cpu": True, "ddp_backend": "gloo"}
-    arguments = TrainingArguments(directory, max_steps=steps, per_device_train_batch_size=4, learning_rate=1e-3,
-                                  gradient_accumulation_steps=2, save_steps=20, disable_tqdm=True, **on_cpu)
+    arguments = TrainingArguments(
+        directory,
+        max_steps=steps,
+        per_device_train_batch_size=4,
+        learning_rate=1e-3,
+        gradient_accumulation_steps=2,
+        save_steps=20,
+        disable_tqdm=True,
+        **on_cpu,
+    )
     Trainer(model, arguments, train_dataset=samples).train()

@@ -88,26 +88,54 @@ def timed_step(ddp: Any) -> float:
 
 
 def write_config(directory: Path, model: SimulatedModel, buckets: list[list[int]], steps: int) -> None:
-    tensors = [{"name": f"layer{index}", "shape": [len(weight)], "backward_ms": 1e3 * seconds}
-               for index, (weight, seconds) in enumerate(zip(model.weights, model.backward_seconds, strict=True))]
-    (directory / "model.yaml").write_text(json.dumps({
-        "schema": "mergewise/model/1", "name": "traced", "forward_ms": 1e3 * model.forward_seconds,
-        "tensors": tensors[::-1]}))
+    tensors = [
+        {"name": f"layer{index}", "shape": [len(weight)], "backward_ms": 1e3 * seconds}
+        for index, (weight, seconds) in enumerate(zip(model.weights, model.backward_seconds, strict=True))
+    ]
+    (directory / "model.yaml").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": "traced",
+                "forward_ms": 1e3 * model.forward_seconds,
+                "tensors": tensors[::-1],
+            }
+        )
+    )
     lists = dict.fromkeys(tuple(size / 2**20 for size in sizes) for sizes in buckets)
-    (directory / "replay.yaml").write_text(json.dumps({
-        "name": "replay", "workloads": [{"file": "model.yaml"}], "ranks": [dist.get_world_size()],
-        "strategies": [{"ddp": {"caps": caps}} for caps in lists], "buffers": "copy",
-        "iterations": {"block": 2, "max": steps, "target": 1e-9}}))
+    (directory / "replay.yaml").write_text(
+        json.dumps(
+            {
+                "name": "replay",
+                "workloads": [{"file": "model.yaml"}],
+                "ranks": [dist.get_world_size()],
+                "strategies": [{"ddp": {"caps": caps}} for caps in lists],
+                "buffers": "copy",
+                "iterations": {"block": 2, "max": steps, "target": 1e-9},
+            }
+        )
+    )
 
 
 def replay(directory: Path, launch: int) -> list[dict[str, Any]]:
     """Runs `mergewise run` once on the same hosts. It returns the result's cases on rank 0, and [] on the others."""
     out = directory / f"replay{launch}"
     dist.barrier()
-    subprocess.run([find_binary(), "run", str(directory / "replay.yaml"),
-                    "--interface", os.environ["GLOO_SOCKET_IFNAME"], "--out", str(out), "--no-report"],
-                   stdout=subprocess.DEVNULL, check=True,
-                   env={**os.environ, "MASTER_PORT": str(int(os.environ["MASTER_PORT"]) + 1 + launch)})
+    subprocess.run(
+        [
+            find_binary(),
+            "run",
+            str(directory / "replay.yaml"),
+            "--interface",
+            os.environ["GLOO_SOCKET_IFNAME"],
+            "--out",
+            str(out),
+            "--no-report",
+        ],
+        stdout=subprocess.DEVNULL,
+        check=True,
+        env={**os.environ, "MASTER_PORT": str(int(os.environ["MASTER_PORT"]) + 1 + launch)},
+    )
     return json.loads((out / "result.json").read_text())["cases"] if dist.get_rank() == 0 else []
 
 
@@ -120,8 +148,11 @@ def row_of(real: list[list[float]], replayed: list[list[dict[str, Any]]], direct
     row: dict[str, Any] = {"ratio": [1 - gain.fraction, 1 - gain.high, 1 - gain.low], "buckets": len(chosen["sizes"])}
     for side, index, real_ns, buckets in (("default", 0, gain.before, planned[0]), ("found", -1, gain.after, chosen)):
         cases = [launch[index] for launch in replayed]
-        row[side] = {"real_ns": real_ns, "predicted_ns": buckets["predicted_ns"],
-                     "replayed_ns": statistics.median(time for case in cases for time in case["samples_ns"])}
+        row[side] = {
+            "real_ns": real_ns,
+            "predicted_ns": buckets["predicted_ns"],
+            "replayed_ns": statistics.median(time for case in cases for time in case["samples_ns"]),
+        }
     return row
 
 
@@ -150,9 +181,11 @@ def tuned_row(models: list[SimulatedModel], options: argparse.Namespace) -> str:
             real[side].append(timed_step(ddps[side]))
     gain = paired_speedup(real[0], real[1])
     untuned = len(search) * gain.before
-    return (f"| {dist.get_world_size()} | x {options.slowdown:g} | {gain.before / 1e6:.0f} | {gain.after / 1e6:.0f} | "
-            f"{len(built_buckets(ddps[1]))} | {1 - gain.fraction:.3f} ({1 - gain.high:.3f} to {1 - gain.low:.3f}) | "
-            f"{len(search)} | {sum(search) / untuned:.3f} | {100 * sum(own_ns) / untuned:.1f} % |")
+    return (
+        f"| {dist.get_world_size()} | x {options.slowdown:g} | {gain.before / 1e6:.0f} | {gain.after / 1e6:.0f} | "
+        f"{len(built_buckets(ddps[1]))} | {1 - gain.fraction:.3f} ({1 - gain.high:.3f} to {1 - gain.low:.3f}) | "
+        f"{len(search)} | {sum(search) / untuned:.3f} | {100 * sum(own_ns) / untuned:.1f} % |"
+    )
 
 
 def main() -> None:
@@ -178,8 +211,10 @@ def main() -> None:
         dist.barrier()
         dist.destroy_process_group()
         return
-    ddps = [DistributedDataParallel(models[0]),
-            DistributedDataParallel(models[1], **find_buckets(models[1], step, options.budget))]
+    ddps = [
+        DistributedDataParallel(models[0]),
+        DistributedDataParallel(models[1], **find_buckets(models[1], step, options.budget)),
+    ]
     for ddp in 3 * ddps:
         timed_step(ddp)
     if dist.get_rank() == 0:
@@ -200,12 +235,16 @@ def main() -> None:
 
 def table_row(row: dict[str, Any], slowdown: float) -> str:
     def both(key: str) -> str:
-        return ", ".join(f"{row[side][key] / 1e6:.0f} ({100 * (row[side][key] / row[side]['real_ns'] - 1):+.0f} %)"
-                         for side in SIDES)
+        return ", ".join(
+            f"{row[side][key] / 1e6:.0f} ({100 * (row[side][key] / row[side]['real_ns'] - 1):+.0f} %)" for side in SIDES
+        )
 
     real = " | ".join(f"{row[side]['real_ns'] / 1e6:.0f}" for side in SIDES)
-    return (f"| {dist.get_world_size()} | x {slowdown:g} | {real} | {row['buckets']} | "
-            "{:.2f} ({:.2f} to {:.2f})".format(*row["ratio"]) + f" | {both('predicted_ns')} | {both('replayed_ns')} |")
+    return (
+        f"| {dist.get_world_size()} | x {slowdown:g} | {real} | {row['buckets']} | "
+        "{:.2f} ({:.2f} to {:.2f})".format(*row["ratio"])
+        + f" | {both('predicted_ns')} | {both('replayed_ns')} |"
+    )
 
 
 if __name__ == "__main__":

@@ -39,8 +39,13 @@ ROWS = {
     "nothing": "nothing sent",
 }
 TUNED = {"tuned-int8": "int8", "tuned-int4": "int4", "tuned": TOPK, "tuned-compact": COMPACT}
-COMPARED_WITH = {"tuned-int8": ("fp16", "int8"), "tuned-int4": ("fp16", "int4"),
-                 "tuned": ("ddp", "powersgd", "torch-topk"), "compact": ("topk",), "tuned-compact": ("tuned",)}
+COMPARED_WITH = {
+    "tuned-int8": ("fp16", "int8"),
+    "tuned-int4": ("fp16", "int4"),
+    "tuned": ("ddp", "powersgd", "torch-topk"),
+    "compact": ("topk",),
+    "tuned-compact": ("tuned",),
+}
 Hook = Callable[[Any, Any], Any]
 
 
@@ -76,8 +81,9 @@ class TimedModel(torch.nn.Module):
 
 def layers_of(model: str) -> list[tuple[torch.Tensor, float]]:
     """Returns each tensor's gradient and its share of the backward pass, which follows the layer's operations."""
-    done = subprocess.run([find_binary(), "describe", model, "--format", "json"], capture_output=True, text=True,
-                          check=False)
+    done = subprocess.run(
+        [find_binary(), "describe", model, "--format", "json"], capture_output=True, text=True, check=False
+    )
     if done.returncode:
         raise InputError(done.stderr.strip())
     described = json.loads(done.stdout)
@@ -85,8 +91,13 @@ def layers_of(model: str) -> list[tuple[torch.Tensor, float]]:
     total = sum(work.values()) or 1
     # The gradients are random, since a selection among equal values is a different job.
     generator = torch.Generator().manual_seed(dist.get_rank())
-    return [(0.01 * torch.randn(tensor["shape"], generator=generator),
-             BACKWARD_SECONDS * work.get(tensor["name"], 0) / total) for tensor in described["tensors"]]
+    return [
+        (
+            0.01 * torch.randn(tensor["shape"], generator=generator),
+            BACKWARD_SECONDS * work.get(tensor["name"], 0) / total,
+        )
+        for tensor in described["tensors"]
+    ]
 
 
 def step(ddp: Any) -> None:
@@ -152,8 +163,9 @@ def with_tune(model: TimedModel, compress: str, search_steps: int) -> tuple[Any,
 def build_ddps(name: str, search_steps: int, chosen: list[str]) -> tuple[dict[str, Any], list[str]]:
     """Returns the DDPs of the chosen keys of ROWS, and the paragraphs of `tune`."""
     layers = layers_of(name)
-    searched = {key: with_tune(TimedModel(layers), compress, search_steps)
-                for key, compress in TUNED.items() if key in chosen}
+    searched = {
+        key: with_tune(TimedModel(layers), compress, search_steps) for key, compress in TUNED.items() if key in chosen
+    }
     ddps = {key: ddp for key, (ddp, _) in searched.items()}
     if "ddp" in chosen:
         ddps["ddp"] = wrap(TimedModel(layers))

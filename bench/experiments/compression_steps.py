@@ -77,8 +77,9 @@ def cells(times: list[float]) -> str:
 def comparisons(median: dict[str, float]) -> list[str]:
     rows, sentences = compression_resnet.ROWS, []
     for key, others in compression_resnet.COMPARED_WITH.items():
-        if key in median and (shares := [f"{median[key] / median[other]:.3f} of {rows[other]}"
-                                         for other in others if other in median]):
+        if key in median and (
+            shares := [f"{median[key] / median[other]:.3f} of {rows[other]}" for other in others if other in median]
+        ):
             sentences.append(f"A step of {rows[key]} takes {'; '.join(shares)}.")
     return sentences
 
@@ -100,13 +101,21 @@ def resnet(options: argparse.Namespace, link: str) -> str:
     sent = {key: bytes_on_link(step) for key, step in steps.items()}
     median = {key: statistics.median(values) for key, values in times.items()}
     first = next(iter(ddps))
-    lines = [f"| {options.model} at {link} | step, ms | range of blocks | of {rows[first]} | buckets | "
-             "MB sent by a host |", "| --- | ---: | ---: | ---: | ---: | ---: |"]
-    lines += [f"| {rows[key]} | {cells(times[key])} | {median[key] / median[first]:.3f} | "
-              f"{len(built_buckets(ddp))} | {sent[key] / 1e6:.2f} |" for key, ddp in ddps.items()]
+    lines = [
+        f"| {options.model} at {link} | step, ms | range of blocks | of {rows[first]} | buckets | MB sent by a host |",
+        "| --- | ---: | ---: | ---: | ---: | ---: |",
+    ]
+    lines += [
+        f"| {rows[key]} | {cells(times[key])} | {median[key] / median[first]:.3f} | "
+        f"{len(built_buckets(ddp))} | {sent[key] / 1e6:.2f} |"
+        for key, ddp in ddps.items()
+    ]
     if dist.get_rank() == 0:
-        record = {"elements": sum(weight.numel() for weight in ddps[first].parameters()), "torch": torch.__version__,
-                  "rows": {key: {"name": rows[key], "ms": times[key], "sent_bytes": sent[key]} for key in ddps}}
+        record = {
+            "elements": sum(weight.numel() for weight in ddps[first].parameters()),
+            "torch": torch.__version__,
+            "rows": {key: {"name": rows[key], "ms": times[key], "sent_bytes": sent[key]} for key in ddps},
+        }
         (options.out / f"resnet-{options.rate}.json").write_text(json.dumps(record))
     return "\n\n".join(["\n".join(lines), *comparisons(median), *paragraphs]) + "\n"
 
@@ -130,13 +139,16 @@ def training_step(task: tasks.Task, optimizer_name: str, variant: variants.Varia
 
 def convergence(options: argparse.Namespace, link: str) -> str:
     chosen, optimizers, compared = cli.selection(options)
-    lines = [f"| model at {link} | optimizer | variant | step, ms | range of blocks |",
-             "| --- | --- | --- | ---: | ---: |"]
+    lines = [
+        f"| model at {link} | optimizer | variant | step, ms | range of blocks |",
+        "| --- | --- | --- | ---: | ---: |",
+    ]
     step_ms = {}
     for task in chosen:
         for optimizer in optimizers:
-            steps = {(task.name, optimizer, variant.name): training_step(task, optimizer, variant)
-                     for variant in compared}
+            steps = {
+                (task.name, optimizer, variant.name): training_step(task, optimizer, variant) for variant in compared
+            }
             for key, times in interleaved(steps, options.rounds, options.block_ms or 300).items():
                 step_ms[key] = statistics.median(times)
                 lines.append(f"| {' | '.join(key)} | {cells(times)} |")
@@ -158,8 +170,12 @@ def parse() -> argparse.Namespace:
     of_resnet, of_convergence = parts.add_parser("resnet"), parts.add_parser("convergence")
     of_resnet.add_argument("--model", default="resnet18", help="what `mergewise describe` takes (default: resnet18)")
     of_resnet.add_argument("--search-steps", type=positive, default=100, help="steps for tune() (default: 100)")
-    of_resnet.add_argument("--variant", choices=list(compression_resnet.ROWS), action="append",
-                           help="only this row; repeat it for several (default: all)")
+    of_resnet.add_argument(
+        "--variant",
+        choices=list(compression_resnet.ROWS),
+        action="append",
+        help="only this row; repeat it for several (default: all)",
+    )
     cli.add_selection(of_convergence)
     for part in (of_resnet, of_convergence):
         part.add_argument("--rounds", type=positive, default=5, help="blocks of each variant (default: 5)")

@@ -34,8 +34,11 @@ MAX_COMPRESSION_ERROR = 0.1
 def record(layers: dict[str, Any], slowdown: float, delayed: int | None, directory: Path) -> None:
     ddp = DistributedDataParallel(SimulatedModel(layers, slowdown))
     directory.mkdir(exist_ok=True)
-    with profile(activities=[ProfilerActivity.CPU], record_shapes=True,
-                 schedule=schedule(wait=WAIT, warmup=WARMUP, active=ACTIVE, repeat=1)) as profiler:
+    with profile(
+        activities=[ProfilerActivity.CPU],
+        record_shapes=True,
+        schedule=schedule(wait=WAIT, warmup=WARMUP, active=ACTIVE, repeat=1),
+    ) as profiler:
         for _ in range(WAIT + WARMUP + ACTIVE):
             if dist.get_rank() == delayed:
                 time.sleep(DELAY_SECONDS)
@@ -60,15 +63,21 @@ def measured_row(layers: dict[str, Any], slowdown: int, diagnosis: dict[str, Any
     promised = 1 - predicted / diagnosis["step_ns"]
     error = predicted / gain.after - 1
     passed = (1 - gain.fraction <= 0.85 and abs(error) <= 0.05) if slowdown == 3 else promised <= gain.fraction + 0.02
-    cells = [str(len(caps)) if caps else "none", f"{1 - promised:.3f}",
-             f"{1 - gain.fraction:.3f} ({1 - gain.high:.3f} to {1 - gain.low:.3f})",
-             f"{predicted / 1e6:.0f}, {gain.after / 1e6:.0f} ({100 * error:+.1f} %)"]
+    cells = [
+        str(len(caps)) if caps else "none",
+        f"{1 - promised:.3f}",
+        f"{1 - gain.fraction:.3f} ({1 - gain.high:.3f} to {1 - gain.low:.3f})",
+        f"{predicted / 1e6:.0f}, {gain.after / 1e6:.0f} ({100 * error:+.1f} %)",
+    ]
     return cells, passed
 
 
 def measure(layers: dict[str, Any], cases: dict[str, tuple[int, int | None]], directory: Path) -> bool:
-    lines = ["| compute | delayed rank | named rank | traced step, ms | proposed buckets | predicted / default | "
-             "measured / default | predicted and measured step, ms | check |", "| --- " * 9 + "|"]
+    lines = [
+        "| compute | delayed rank | named rank | traced step, ms | proposed buckets | predicted / default | "
+        "measured / default | predicted and measured step, ms | check |",
+        "| --- " * 9 + "|",
+    ]
     all_passed = True
     for name, (slowdown, delayed) in cases.items():
         diagnosis = json.loads((directory / f"{name}.json").read_text())
@@ -91,8 +100,10 @@ def compressed_step_ns(model: SimulatedModel, compressor: str) -> float:
 
 
 def measure_compression(layers: dict[str, Any], cases: dict[str, tuple[int, int | None]], directory: Path) -> bool:
-    lines = ["| compute | traced step, ms | compressor | predicted, ms | measured, ms | error | check |",
-             "| --- " * 7 + "|"]
+    lines = [
+        "| compute | traced step, ms | compressor | predicted, ms | measured, ms | error | check |",
+        "| --- " * 7 + "|",
+    ]
     all_passed = True
     for (name, (slowdown, _)), compressor in itertools.product(cases.items(), ("fp16", "int8")):
         diagnosis = json.loads((directory / f"{name}.json").read_text())
@@ -101,8 +112,15 @@ def measure_compression(layers: dict[str, Any], cases: dict[str, tuple[int, int 
         predicted = steps.get(compressor, diagnosis["step_ns"])
         passed = abs(predicted / measured - 1) <= MAX_COMPRESSION_ERROR
         all_passed = all_passed and passed
-        row = [f"x {slowdown}", f"{diagnosis['step_ns'] / 1e6:.0f}", f"`{compressor}`", f"{predicted / 1e6:.0f}",
-               f"{measured / 1e6:.0f}", f"{100 * (predicted / measured - 1):+.1f} %", "passed" if passed else "FAILED"]
+        row = [
+            f"x {slowdown}",
+            f"{diagnosis['step_ns'] / 1e6:.0f}",
+            f"`{compressor}`",
+            f"{predicted / 1e6:.0f}",
+            f"{measured / 1e6:.0f}",
+            f"{100 * (predicted / measured - 1):+.1f} %",
+            "passed" if passed else "FAILED",
+        ]
         lines.append(f"| {' | '.join(row)} |")
     if dist.get_rank() == 0:
         (directory / "table.md").write_text("\n".join(lines) + "\n")

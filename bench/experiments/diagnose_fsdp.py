@@ -51,8 +51,11 @@ def training_step(micro_batches: int, reshards: bool, code: str = "") -> Callabl
 
 def record(step: Callable[[], None], directory: Path) -> None:
     directory.mkdir(exist_ok=True)
-    with profile(activities=[ProfilerActivity.CPU], record_shapes=True,
-                 schedule=schedule(wait=0, warmup=WARMUP, active=ACTIVE, repeat=1)) as profiler:
+    with profile(
+        activities=[ProfilerActivity.CPU],
+        record_shapes=True,
+        schedule=schedule(wait=0, warmup=WARMUP, active=ACTIVE, repeat=1),
+    ) as profiler:
         for _ in range(WARMUP + ACTIVE):
             step()
             profiler.step()
@@ -69,8 +72,10 @@ def median_ns(step: Callable[[], None]) -> float:
 
 
 def measure(directory: Path) -> bool:
-    lines = ["| micro-batches | reshards | traced step, ms | advice | predicted, ms | measured, ms | error | check |",
-             "| --- " * 8 + "|"]
+    lines = [
+        "| micro-batches | reshards | traced step, ms | advice | predicted, ms | measured, ms | error | check |",
+        "| --- " * 8 + "|",
+    ]
     all_passed = True
     for name, (micro_batches, reshards) in CASES.items():
         found = json.loads((directory / f"{name}.json").read_text())
@@ -79,9 +84,16 @@ def measure(directory: Path) -> bool:
         passed = bool(found["code"]) and abs(predicted / measured - 1) <= MAX_ERROR
         all_passed = all_passed and passed
         advised = next((one["label"] for one in found["sharded_settings"] if one["advised"]), "none")
-        row = [str(micro_batches), "yes" if reshards else "no", f"{found['step_ns'] / 1e6:.0f}", advised,
-               f"{predicted / 1e6:.0f}", f"{measured / 1e6:.0f}", f"{100 * (predicted / measured - 1):+.1f} %",
-               "passed" if passed else "FAILED"]
+        row = [
+            str(micro_batches),
+            "yes" if reshards else "no",
+            f"{found['step_ns'] / 1e6:.0f}",
+            advised,
+            f"{predicted / 1e6:.0f}",
+            f"{measured / 1e6:.0f}",
+            f"{100 * (predicted / measured - 1):+.1f} %",
+            "passed" if passed else "FAILED",
+        ]
         lines.append(f"| {' | '.join(row)} |")
     if dist.get_rank() == 0:
         (directory / "table.md").write_text("\n".join(lines) + "\n")

@@ -35,7 +35,7 @@ HELD_OUT = 48
 def sequences(model: str, text: str) -> torch.Tensor:
     """Returns the text's tokens in shuffled rows, of which the first HELD_OUT are never trained on."""
     tokens = torch.tensor(AutoTokenizer.from_pretrained(model)(text, verbose=False)["input_ids"])
-    rows = tokens[:len(tokens) // LENGTH * LENGTH].view(-1, LENGTH)
+    rows = tokens[: len(tokens) // LENGTH * LENGTH].view(-1, LENGTH)
     if len(rows) <= HELD_OUT:
         raise InputError(f"the text has {len(tokens)} tokens, expected more than {HELD_OUT * LENGTH}: use a longer one")
     return rows[torch.randperm(len(rows), generator=torch.Generator().manual_seed(0))]
@@ -70,7 +70,7 @@ class Pretrained:
         model = copy.deepcopy(self.whole)
         if self.blocks is not None:
             blocks = blocks_of(model.requires_grad_(False))
-            del blocks[:-self.blocks]
+            del blocks[: -self.blocks]
             blocks.requires_grad_()
         return model
 
@@ -137,9 +137,15 @@ def compare(options: argparse.Namespace) -> None:
     for variant in COMPARED:
         losses = []
         for seed in SEEDS:
-            settings = {"model": options.model, "text": hashlib.sha256(text.encode()).hexdigest(), "seed": seed,
-                        "variant": variant.stored_name, "steps": options.steps, "blocks": options.blocks,
-                        "rate": options.rate}
+            settings = {
+                "model": options.model,
+                "text": hashlib.sha256(text.encode()).hexdigest(),
+                "seed": seed,
+                "variant": variant.stored_name,
+                "steps": options.steps,
+                "blocks": options.blocks,
+                "rate": options.rate,
+            }
             if (run := store.get(settings)) is None:
                 run = fine_tune(pretrained, variant, seed, options.steps, options.rate)
                 store.put(settings, run)

@@ -52,8 +52,9 @@ class Trainings:
         self.gradients = torch.zeros(sum(parameter.numel() for parameter in model.parameters()))
         self.models: dict[str, torch.nn.Module] = {"alone": model}
         for cap in (None, *options.caps) if options.plans else ():
-            self.models[str(cap or "ddp")] = DistributedDataParallel(copy.deepcopy(model), bucket_cap_mb=cap,
-                                                                     gradient_as_bucket_view=True)
+            self.models[str(cap or "ddp")] = DistributedDataParallel(
+                copy.deepcopy(model), bucket_cap_mb=cap, gradient_as_bucket_view=True
+            )
         self.optimizers = {name: SGD(own.parameters()) for name, own in self.models.items()}
         self.backward_ns: dict[str, int] = {}
         self.max_norm: float | None = options.max_norm
@@ -85,8 +86,11 @@ class Trainings:
                 self.step(name)
             if name in self.followers:
                 self.followers[name].finish()
-        errors = {name: float(self.weights(name).dist(self.weights("ddp")) / start.dist(self.weights("ddp")))
-                  for name, start in starts.items() if self.max_norm is None or self.followers[name].can_clip}
+        errors = {
+            name: float(self.weights(name).dist(self.weights("ddp")) / start.dist(self.weights("ddp")))
+            for name, start in starts.items()
+            if self.max_norm is None or self.followers[name].can_clip
+        }
         for name in self.optimizers:  # DDP rebuilds its buckets in the second step.
             self.step(name)
         return errors
@@ -118,8 +122,15 @@ def main() -> None:
     errors = trainings.warm_up(options.compared_steps)
     rounds = [trainings.one_round() for _ in range(options.rounds)]
     if dist.get_rank() == 0:
-        options.out.write_text(json.dumps({"times": {name: [times[name] for times in rounds] for name in rounds[0]},
-                                           "update_errors": errors, "bytes": trainings.gradients.nbytes}))
+        options.out.write_text(
+            json.dumps(
+                {
+                    "times": {name: [times[name] for times in rounds] for name in rounds[0]},
+                    "update_errors": errors,
+                    "bytes": trainings.gradients.nbytes,
+                }
+            )
+        )
     dist.destroy_process_group()
 
 

@@ -38,30 +38,44 @@ def torch_ms(compressor: str, memory: str, density: float, sizes: list[int]) -> 
     gradient = torch.randn(sum(sizes))
     plain = COMPRESSORS[compressor](sizes, memory, density)
     message = plain.compress(gradient)
-    return {"compress": median_ms(lambda: plain.compress(gradient)),
-            "decompress": median_ms(lambda: plain.decompress(message))}
+    return {
+        "compress": median_ms(lambda: plain.compress(gradient)),
+        "decompress": median_ms(lambda: plain.decompress(message)),
+    }
 
 
 def measure(program: Path, name: str) -> list[Json]:
     """Both directions of the benchmark `name`, which compresses with one thread."""
     pattern = name.replace("/compress/", "/(de)?compress/").replace("/threads:1/", "/threads:[12]/")
-    run = json.loads(output_of(program, f"--benchmark_filter=^{pattern}$", "--benchmark_min_time=0.25",
-                               "--benchmark_format=json"))
+    run = json.loads(
+        output_of(program, f"--benchmark_filter=^{pattern}$", "--benchmark_min_time=0.25", "--benchmark_format=json")
+    )
     compressor, memory = name.split("/")[0].rsplit("_", 1)
     density = float(name.partition("/density:")[2].split("/")[0] or DEFAULT_DENSITY)
     theirs = torch_ms(compressor, memory, density, [int(size) for size in run["context"]["resnet50_tensors"].split()])
     rows = []
     for direction in ("compress", "decompress"):
         one, two = (row for row in run["benchmarks"] if f"/{direction}/" in row["name"])
-        rows.append({"compressor": compressor, "memory": memory, "density": density if compressor in SPARSE else None,
-                     "direction": direction, "one_thread": one, "two_threads": two, "torch_ms": theirs[direction]})
+        rows.append(
+            {
+                "compressor": compressor,
+                "memory": memory,
+                "density": density if compressor in SPARSE else None,
+                "direction": direction,
+                "one_thread": one,
+                "two_threads": two,
+                "torch_ms": theirs[direction],
+            }
+        )
     return rows
 
 
 def line_of(row: Json) -> str:
     one, two = row["one_thread"], row["two_threads"]
-    return (f"{row['compressor']:11}{row['memory']:9}{row['density'] or '':<8}{row['direction']:11}"
-            f"{one['real_time']:7.1f}{one['of_triad']:10.2f}{two['of_triad']:11.2f}{row['torch_ms']:12.0f}")
+    return (
+        f"{row['compressor']:11}{row['memory']:9}{row['density'] or '':<8}{row['direction']:11}"
+        f"{one['real_time']:7.1f}{one['of_triad']:10.2f}{two['of_triad']:11.2f}{row['torch_ms']:12.0f}"
+    )
 
 
 def main() -> None:
@@ -85,8 +99,10 @@ def main() -> None:
         json.dump({"isa": isa, "torch": str(torch.__version__), "rows": rows}, sys.stdout)
         return
     print(f"ResNet-50 as one bucket, {isa}, PyTorch {torch.__version__}; one thread unless the column says otherwise")
-    print(f"{'compressor':11}{'state':9}{'density':8}{'direction':11}{'ms':>7}{'of triad':>10}{'2 threads':>11}"
-          f"{'PyTorch ms':>12}")
+    print(
+        f"{'compressor':11}{'state':9}{'density':8}{'direction':11}{'ms':>7}{'of triad':>10}{'2 threads':>11}"
+        f"{'PyTorch ms':>12}"
+    )
     for name in names:
         print("\n".join(map(line_of, measure(arguments.program, name))), flush=True)
 

@@ -112,8 +112,12 @@ class EfSignSgd(Plain):
 class OneBit(EfSignSgd):
     def levels(self, tensor: Tensor) -> Tensor:
         negatives = (tensor < 0).count_nonzero()
-        return torch.stack([tensor.clamp(max=0).sum() / negatives.clamp(min=1),
-                            tensor.clamp(min=0).sum() / (len(tensor) - negatives).clamp(min=1)])
+        return torch.stack(
+            [
+                tensor.clamp(max=0).sum() / negatives.clamp(min=1),
+                tensor.clamp(min=0).sum() / (len(tensor) - negatives).clamp(min=1),
+            ]
+        )
 
 
 class Qsgd(Plain):
@@ -125,7 +129,7 @@ class Qsgd(Plain):
         return (buckets / units).add_(torch.rand_like(buckets)).floor_().to(torch.int8), units
 
     def decode(self, message: Message) -> Tensor:
-        return (message[0] * message[1]).view(-1)[:self.n]
+        return (message[0] * message[1]).view(-1)[: self.n]
 
 
 class TernGrad(Plain):
@@ -165,7 +169,7 @@ class Dgc(TopK):
 
     def hits(self, tensor: Tensor) -> Tensor:
         magnitudes = tensor.abs()
-        sample = magnitudes[::max(1, min(100, len(tensor) // 256))]
+        sample = magnitudes[:: max(1, min(100, len(tensor) // 256))]
         return magnitudes >= torch.topk(sample, max(1, int(self.density * len(sample)))).values[-1]
 
     def compress(self, gradient: Tensor) -> Message:
@@ -196,5 +200,15 @@ class RandK(Plain):
 
 
 COMPRESSORS: dict[str, type[Plain]] = {
-    "fp16": Fp16, "bf16": Bf16, "signsgd": SignSgd, "signum": Signum, "ef_signsgd": EfSignSgd, "onebit": OneBit,
-    "qsgd": Qsgd, "terngrad": TernGrad, "topk": TopK, "dgc": Dgc, "randk": RandK}
+    "fp16": Fp16,
+    "bf16": Bf16,
+    "signsgd": SignSgd,
+    "signum": Signum,
+    "ef_signsgd": EfSignSgd,
+    "onebit": OneBit,
+    "qsgd": Qsgd,
+    "terngrad": TernGrad,
+    "topk": TopK,
+    "dgc": Dgc,
+    "randk": RandK,
+}

@@ -26,8 +26,9 @@ TRAINED = ("PyTorch fp16", "PyTorch PowerSGD rank 2", "int8", "int4", "topk 0.01
 def on_hosts(*command: object, allowed: tuple[int, ...] = (0,), **variables: object) -> str:
     # The algorithm is always named, so the figures do not depend on which one this machine prefers.
     environment = {**os.environ, "CONGESTION_CONTROL": "reno", **{name: str(one) for name, one in variables.items()}}
-    done = subprocess.run(list(map(str, command)), cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True,
-                          timeout=3600, check=False)
+    done = subprocess.run(
+        list(map(str, command)), cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True, timeout=3600, check=False
+    )
     print(done.stdout, flush=True)
     if done.returncode not in allowed:
         raise RunRejected(f"`{' '.join(map(str, command))}` exited with {done.returncode}")
@@ -42,8 +43,18 @@ def ddp(record: Json) -> None:
 
 def _timed(out: Path, hosts: int, ranks: int, rate: str, tcp: str, rows: str) -> Json:
     directory = out / f"steps-{hosts}x{ranks}-{tcp}"
-    on_hosts("ci/compression_steps.sh", "resnet", "--rounds", 3, *(f"--variant={row}" for row in rows.split()),
-         HOSTS=hosts, RANKS_PER_HOST=ranks, RATES=rate, CONGESTION_CONTROL=tcp, OUT=directory)
+    on_hosts(
+        "ci/compression_steps.sh",
+        "resnet",
+        "--rounds",
+        3,
+        *(f"--variant={row}" for row in rows.split()),
+        HOSTS=hosts,
+        RANKS_PER_HOST=ranks,
+        RATES=rate,
+        CONGESTION_CONTROL=tcp,
+        OUT=directory,
+    )
     return dict(json.loads((directory / f"resnet-{rate}.json").read_text()))
 
 
@@ -55,29 +66,55 @@ def examples(record: Json) -> None:
     """Records what `compare` prints for the README."""
 
     def run(rate: str, results: Path) -> None:
-        on_hosts("ci/cluster.sh", 2, rate, "--", PROGRAM, "run", "ci/figures/regression.yaml",
-             "--interface", "eth0", "--no-report", "--out", results)
+        on_hosts(
+            "ci/cluster.sh",
+            2,
+            rate,
+            "--",
+            PROGRAM,
+            "run",
+            "ci/figures/regression.yaml",
+            "--interface",
+            "eth0",
+            "--no-report",
+            "--out",
+            results,
+        )
         check_undisturbed(json.loads((results / "result.json").read_text()))
 
     with tempfile.TemporaryDirectory() as name:
         for launch in "123":
             run("1gbit", Path(name, "base", launch))
             run("800mbit", Path(name, "new", launch))
-        record["compare"] = on_hosts(sys.executable, "-m", "mergewise_track", "compare", Path(name, "base"),
-                                 Path(name, "new"), allowed=(1,))
+        record["compare"] = on_hosts(
+            sys.executable, "-m", "mergewise_track", "compare", Path(name, "base"), Path(name, "new"), allowed=(1,)
+        )
 
 
 def time_to_loss(out: Path, record: Json) -> None:
     """The losses do not depend on the machine's speed, so those in out/convergence are used again."""
     chosen = [f"--variant={name}" for name in TRAINED]
     on_hosts("ci/compression_steps.sh", "convergence", "--rounds", 3, *chosen, RATES="100mbit", OUT=out)
-    record["tables"] = on_hosts(TORCH_PYTHON, "-m", "mergewise_torch.convergence", *chosen, "--step-times",
-                            out / "step-times-100mbit.json")
+    record["tables"] = on_hosts(
+        TORCH_PYTHON, "-m", "mergewise_torch.convergence", *chosen, "--step-times", out / "step-times-100mbit.json"
+    )
 
 
 def predictions(out: Path, record: Json) -> None:
     # A prediction that misses its goal makes the script exit with 1, and is published all the same.
     record["diagnose"] = on_hosts("ci/diagnose_ddp.sh", allowed=(0, 1))
-    on_hosts("ci/cluster.sh", 4, "200mbit", "--", PROGRAM, "run", "ci/figures/two_rounds.yaml", "--interface", "eth0",
-         "--no-report", "--out", out / "two_rounds")
+    on_hosts(
+        "ci/cluster.sh",
+        4,
+        "200mbit",
+        "--",
+        PROGRAM,
+        "run",
+        "ci/figures/two_rounds.yaml",
+        "--interface",
+        "eth0",
+        "--no-report",
+        "--out",
+        out / "two_rounds",
+    )
     record["replayed"] = json.loads((out / "two_rounds/result.json").read_text())

@@ -32,5 +32,7 @@ def files(result: Json, setup: str) -> dict[str, str]:
     title = f"One measured step of {setup.replace('`', '')}"
     remark = "Compute is simulated for a V100 in fp32. Step times are medians. Shades alternate between buckets."
     svg, _ = render_file(StandaloneFigure(drawing, title, demo_timeline.LEGEND, remark), "svg")
-    return {"docs/images/timeline.svg": svg.decode(),
-            "docs/sample-report.html": re.sub(r"(?m)[ \t]+$", "", page).rstrip() + "\n"}
+    return {
+        "docs/images/timeline.svg": svg.decode(),
+        "docs/sample-report.html": re.sub(r"(?m)[ \t]+$", "", page).rstrip() + "\n",
+    }

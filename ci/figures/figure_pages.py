@@ -21,24 +21,43 @@ from markdown_text import table, wrapped
 from mergewise_report import units
 from tutorial_page import steps_of, with_outputs
 
-MEASURING_STEPS = ("demo", "standard", "real_gemms", "tutorial", "compressors", "examples", "ddp", "step_times",
-                   "time_to_loss", "predictions", "real_training", "papers")
+MEASURING_STEPS = (
+    "demo",
+    "standard",
+    "real_gemms",
+    "tutorial",
+    "compressors",
+    "examples",
+    "ddp",
+    "step_times",
+    "time_to_loss",
+    "predictions",
+    "real_training",
+    "papers",
+)
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
-PARTS_OUTSIDE_THE_RESULTS = {"docs/validation.md": ("diagnosed", "replayed"), "configs/README.md": ("compressed jobs",),
-                             "bench/micro/README.md": ("compressors", "blocks", "top-k")}
+PARTS_OUTSIDE_THE_RESULTS = {
+    "docs/validation.md": ("diagnosed", "replayed"),
+    "configs/README.md": ("compressed jobs",),
+    "bench/micro/README.md": ("compressors", "blocks", "top-k"),
+}
 # These parts are the same on every machine, so they name none.
 PREDICTED_PARTS = ("not ranked", "latencies")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 # The tutorial leaves these lines out.
-OMITTED = re.compile(r"^(Making the report page|Device:|Not for DDP|Hosts:|Trace:).*\n"
-                     r"|^(  slowest tensors|Costs:).*\n(    .*\n)*", re.MULTILINE)
+OMITTED = re.compile(
+    r"^(Making the report page|Device:|Not for DDP|Hosts:|Trace:).*\n"
+    r"|^(  slowest tensors|Costs:).*\n(    .*\n)*",
+    re.MULTILINE,
+)
 
 
 def write(out: Path, root: Path) -> None:
     """Rewrites the simulated parts, and those whose step has a record in `out`. The others stay as they are."""
-    records = {step: json.loads(file.read_text()) for step in MEASURING_STEPS
-               if (file := out / f"{step}.json").is_file()}
+    records = {
+        step: json.loads(file.read_text()) for step in MEASURING_STEPS if (file := out / f"{step}.json").is_file()
+    }
     results = {"expectations": simulated_parts.expectations(PROGRAM)}
     usual = re.findall(r"(?m)^Machine: .*", (root / "docs/results.md").read_text(encoding="utf-8"))[0]
     for name, (step, make) in _measured_parts().items():
@@ -46,8 +65,10 @@ def write(out: Path, root: Path) -> None:
             machine = _machine(records[step])
             is_usual = set(machine.replace(units.NBSP, " ").split(", ")) <= set(usual.split(", "))
             results[name] = make(records[step]) + ("" if is_usual or name in PREDICTED_PARTS else f"\n\n{machine}")
-    pages = {"docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
-             "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)})}
+    pages = {
+        "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
+        "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)}),
+    }
     readme = {}
     if "tutorial" in records:
         readme["sweep"] = _sweep(records["tutorial"]["outputs"])
@@ -96,8 +117,11 @@ def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
 
 
 def _tutorial(page: Path, records: Json) -> str:
-    outputs = {command: demo_files.with_short_paths(OMITTED.sub("", printed))
-               for record in records.values() for command, printed in record.get("outputs", {}).items()}
+    outputs = {
+        command: demo_files.with_short_paths(OMITTED.sub("", printed))
+        for record in records.values()
+        for command, printed in record.get("outputs", {}).items()
+    }
     text = _filled(page, {"machine": _machine(records["tutorial"])} if "tutorial" in records else {})
     if "tutorial" in records and (missing := {step.command for step in steps_of(text)} - {DEMO, *outputs}):
         raise RunRejected(f"the tutorial's command {min(missing)!r} was not run: repeat the step `tutorial`")
@@ -134,8 +158,10 @@ def _machine(record: Json) -> str:
 def _setup(result: Json) -> str:
     case = result["cases"][0]
     link = case["link"]
-    return (f"`{case['workload']['name']}` on {case['ranks']} ranks, over an emulated link of {link['gbps']:g}"
-            f"{units.NBSP}Gbit/s with {link['a_us'] / 1000:g}{units.NBSP}ms of latency")
+    return (
+        f"`{case['workload']['name']}` on {case['ranks']} ranks, over an emulated link of {link['gbps']:g}"
+        f"{units.NBSP}Gbit/s with {link['a_us'] / 1000:g}{units.NBSP}ms of latency"
+    )
 
 
 def _compressors(measured: Json) -> str:
@@ -146,19 +172,32 @@ def _compressors(measured: Json) -> str:
         if (row["compressor"], row["memory"]) not in UNLISTED and row["density"] in (None, 0.01):
             timing = row["one_thread"]
             cells.setdefault(f"`{row['compressor']}`", []).extend(
-                [f"{timing['real_time']:.1f} ({timing['of_triad']:.2f})", f"{row['torch_ms']:.0f}"])
-    head = ["compressor", "compress, ms (share of bandwidth)", "plain PyTorch, ms",
-            "decompress, ms (share of bandwidth)", "plain PyTorch, ms"]
-    return (table(head, ([name, *figures] for name, figures in cells.items())) + "\n\n" +
-            wrapped(f"Each figure is from a single run, so it is approximate. The median memory bandwidth was "
-                    f"{triad / 1e9:.1f} GB/s. PyTorch is {measured['torch']}."))
+                [f"{timing['real_time']:.1f} ({timing['of_triad']:.2f})", f"{row['torch_ms']:.0f}"]
+            )
+    head = [
+        "compressor",
+        "compress, ms (share of bandwidth)",
+        "plain PyTorch, ms",
+        "decompress, ms (share of bandwidth)",
+        "plain PyTorch, ms",
+    ]
+    return (
+        table(head, ([name, *figures] for name, figures in cells.items()))
+        + "\n\n"
+        + wrapped(
+            f"Each figure is from a single run, so it is approximate. The median memory bandwidth was "
+            f"{triad / 1e9:.1f} GB/s. PyTorch is {measured['torch']}."
+        )
+    )
 
 
 def _blocks(benchmarks: list[Json]) -> str:
     cells = {tuple(row["name"].split("/")[:2]): f"{row['real_time']:.1f} ({row['of_triad']:.2f})" for row in benchmarks}
     stages = ("encode", "reduce", "decode")
-    return table(["ms (share of bandwidth)", *stages],
-                 ([f"`{name}`", *(cells[name, stage] for stage in stages)] for name in ("int8", "int4")))
+    return table(
+        ["ms (share of bandwidth)", *stages],
+        ([f"`{name}`", *(cells[name, stage] for stage in stages)] for name in ("int8", "int4")),
+    )
 
 
 def _top_k_figures(top_k: Json, method: str) -> tuple[str, str]:
@@ -167,8 +206,12 @@ def _top_k_figures(top_k: Json, method: str) -> tuple[str, str]:
 
 
 def _top_k(top_k: Json) -> str:
-    names = {"top_k": f"Mergewise, {ISA_NAMES[top_k['isa']]}",
-             "nth_element": "`std::nth_element` on a copy of the magnitudes",
-             "torch": "`torch.topk(x.abs(), k)`"}
-    return table(["method", f"median of {len(top_k['top_k_ms'])} rounds", "times as long as Mergewise"],
-                  ([name, *_top_k_figures(top_k, method)] for method, name in names.items()))
+    names = {
+        "top_k": f"Mergewise, {ISA_NAMES[top_k['isa']]}",
+        "nth_element": "`std::nth_element` on a copy of the magnitudes",
+        "torch": "`torch.topk(x.abs(), k)`",
+    }
+    return table(
+        ["method", f"median of {len(top_k['top_k_ms'])} rounds", "times as long as Mergewise"],
+        ([name, *_top_k_figures(top_k, method)] for method, name in names.items()),
+    )

@@ -44,8 +44,11 @@ def prepare(out: Path, build: bool) -> None:
     if not shutil.which(TORCH_PYTHON):
         raise RunRejected(f"there is no {TORCH_PYTHON}: name a Python with PyTorch in MERGEWISE_NEW_TORCH_PYTHON")
     if build:
-        subprocess.run([ROOT / "ci/build.sh", "release", PROGRAM.name, MICRO.name], check=True,
-                       env={"MERGEWISE_ONE_GPU_TARGET": "ON", **os.environ})
+        subprocess.run(
+            [ROOT / "ci/build.sh", "release", PROGRAM.name, MICRO.name],
+            check=True,
+            env={"MERGEWISE_ONE_GPU_TARGET": "ON", **os.environ},
+        )
     out.mkdir(parents=True, exist_ok=True)
 
 
@@ -70,8 +73,11 @@ def core_times() -> CoreTimes:
     cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
     rows = [row for row in map(str.split, Path("/proc/stat").read_text().splitlines()) if row[0] in cores]
     tick = 1 / os.sysconf("SC_CLK_TCK")
-    return CoreTimes(total=len(cores) * time.monotonic(), idle=tick * sum(int(row[4]) + int(row[5]) for row in rows),
-                     stolen=tick * sum(int(row[8]) for row in rows))
+    return CoreTimes(
+        total=len(cores) * time.monotonic(),
+        idle=tick * sum(int(row[4]) + int(row[5]) for row in rows),
+        stolen=tick * sum(int(row[8]) for row in rows),
+    )
 
 
 def check_idle() -> None:
@@ -94,8 +100,10 @@ def idle_cores(busy: bool) -> Iterator[None]:
     yield
     after = core_times()
     if (stolen := (after.stolen - before.stolen) / (after.total - before.total)) > MOST_STOLEN_SHARE:
-        raise RunRejected(f"the host of this virtual machine took {100 * stolen:.1f} % of the cores' time, expected "
-                          f"at most {100 * MOST_STOLEN_SHARE:.0f} %: measure again later, or pass --busy")
+        raise RunRejected(
+            f"the host of this virtual machine took {100 * stolen:.1f} % of the cores' time, expected "
+            f"at most {100 * MOST_STOLEN_SHARE:.0f} %: measure again later, or pass --busy"
+        )
     check_idle()
 
 
@@ -104,8 +112,8 @@ def check_undisturbed(result: Json) -> None:
         faults = sorted(DISTURBED.intersection(case["flags"])) + [case["status"]] * (case["status"] != "ok")
         if faults:
             raise RunRejected(
-                f"the run was disturbed ({case['strategy']}: {', '.join(faults)}): measure it again "
-                "on an idle machine")
+                f"the run was disturbed ({case['strategy']}: {', '.join(faults)}): measure it again on an idle machine"
+            )
 
 
 def check_had_a_core(benchmarks: list[Json]) -> None:
@@ -152,18 +160,21 @@ def demo(existing: Path | None, record: Json) -> None:
 def tutorial(record: Json) -> None:
     with _users_directory() as (directory, environment):
         commands = [step.command for step in tutorial_page.steps_of(PAGE.read_text()) if step.command != DEMO]
-        record["outputs"] = {command: re.sub(r"(?m)(?<=ranks on )\S+$", "localhost",
-                                             tutorial_page.run(command, directory, environment))
-                             for command in commands}
+        record["outputs"] = {
+            command: re.sub(r"(?m)(?<=ranks on )\S+$", "localhost", tutorial_page.run(command, directory, environment))
+            for command in commands
+        }
 
 
 def compressors(record: Json) -> None:
-    record["compressors"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_compressors.py", "--program",
-                                                 MICRO, "--format", "json"))
+    record["compressors"] = json.loads(
+        output_of(TORCH_PYTHON, "bench/micro/compare_compressors.py", "--program", MICRO, "--format", "json")
+    )
     check_had_a_core([row["one_thread"] for row in record["compressors"]["rows"]])
     best = output_of(MICRO, "--benchmark_list_tests", "--benchmark_filter=^top_k/").split()[-1]
     record["machine"]["isa"] = best.split("/")[1]
     stages = f"--benchmark_filter=^int[48]/.*/{record['machine']['isa']}/"
     record["blocks"] = json.loads(output_of(MICRO, stages, "--benchmark_format=json"))["benchmarks"]
-    record["top_k"] = json.loads(output_of(TORCH_PYTHON, "bench/micro/compare_top_k.py", "--program", MICRO,
-                                           "--format", "json"))
+    record["top_k"] = json.loads(
+        output_of(TORCH_PYTHON, "bench/micro/compare_top_k.py", "--program", MICRO, "--format", "json")
+    )

@@ -39,10 +39,16 @@ def measure(out: Path, record: Json) -> None:
         begin = time.monotonic()
         result = json.loads(output_of(PROGRAM, "run", paper, "--json", "--no-report", "--out", out / "papers" / paper))
         check_undisturbed(result)
-        record[paper] = {"seconds": time.monotonic() - begin, "steps": {
-            f"{case['strategy']} {(case['compression'] or {}).get('id', 'none')}":
-                {"measured": case["summary"]["median_ns"], "predicted": case["predicted_ns"]}
-            for case in result["cases"]}}
+        record[paper] = {
+            "seconds": time.monotonic() - begin,
+            "steps": {
+                f"{case['strategy']} {(case['compression'] or {}).get('id', 'none')}": {
+                    "measured": case["summary"]["median_ns"],
+                    "predicted": case["predicted_ns"],
+                }
+                for case in result["cases"]
+            },
+        }
 
 
 def _speed_up(record: Json, row: Comparison, strategy: str, kind: str = "measured") -> float:
@@ -61,4 +67,5 @@ def all_speed_ups(record: Json) -> str:
     head = ["paper", "baseline", "the authors' figure", "the paper's strategy", "DDP's default buckets", "`robust`"]
     return f"{table(head, rows)}\n\n" + wrapped(
         f"A measured speed-up differs from its prediction by at most {100 * max(errors):.1f} %. The longest run took "
-        f"{max(record[paper]['seconds'] for paper in JOBS):.0f} s.")
+        f"{max(record[paper]['seconds'] for paper in JOBS):.0f} s."
+    )

@@ -26,8 +26,9 @@ def draw(target: Path) -> None:
         result, page, shot = (Path(directory) / name for name in ("result.json", "report.html", "report.png"))
         output_of(PROGRAM, *COMMAND.split(), "--no-report", "--out", directory)
         output_of(sys.executable, "-m", "mergewise_report", result)
-        output_of(sys.executable, ROOT / "tests/browser/screenshot.py", page, shot,
-                  "--height", HEIGHT, "--hide", HIDDEN)
+        output_of(
+            sys.executable, ROOT / "tests/browser/screenshot.py", page, shot, "--height", HEIGHT, "--hide", HIDDEN
+        )
         notes = PngImagePlugin.PngInfo()
         notes.add_text("advised", advised_step(json.loads(result.read_text())))
         with Image.open(shot) as picture:

@@ -30,15 +30,19 @@ def _curves(scores: Sequence[Json], for_ddp: bool) -> tuple[Curve, ...]:
         if label in LEFT_OUT or not (is_baseline or last["for_ddp"] == for_ddp):
             continue
         changes = [next(row["change"] for row in score["rows"] if row["label"] == label) for score in scores]
-        points = (Point(score["comm_ratio"], change["value"] if change else 0)
-                  for score, change in zip(scores, changes, strict=True))
+        points = (
+            Point(score["comm_ratio"], change["value"] if change else 0)
+            for score, change in zip(scores, changes, strict=True)
+        )
         curves.append(Curve(label, standard_scores.strategy_of(last), tuple(points), is_baseline))
     return tuple(curves)
 
 
 def draw(record: Json, size: canvas.Size) -> Figure:
-    panels = [Panel(title, "", "comm_ratio", True, _curves(record["predicted"]["by_ratio"], for_ddp))
-              for for_ddp, title in TITLES.items()]
+    panels = [
+        Panel(title, "", "comm_ratio", True, _curves(record["predicted"]["by_ratio"], for_ddp))
+        for for_ddp, title in TITLES.items()
+    ]
     figure: Figure = sweep_panels.draw(panels, size)
     for ax, panel in zip(figure.axes, panels, strict=False):
         for line in ax.lines:
@@ -51,15 +55,26 @@ def draw(record: Json, size: canvas.Size) -> Figure:
         for score in standard_scores.by_ratio(record["standard"]):
             for row in score["rows"]:
                 if row["change"] and row["label"] in styles:
-                    ax.plot(score["comm_ratio"], 1 + row["change"]["value"], "o", markersize=6, clip_on=False,
-                            color=canvas.series(styles[row["label"]]), markeredgecolor=canvas.ink("ink"),
-                            markeredgewidth=0.6, scalex=False, scaley=False)
+                    ax.plot(
+                        score["comm_ratio"],
+                        1 + row["change"]["value"],
+                        "o",
+                        markersize=6,
+                        clip_on=False,
+                        color=canvas.series(styles[row["label"]]),
+                        markeredgecolor=canvas.ink("ink"),
+                        markeredgewidth=0.6,
+                        scalex=False,
+                        scaley=False,
+                    )
     return figure
 
 
 def svg(record: Json) -> str:
     """The white background keeps the picture legible on a dark page."""
-    remark = ("Curves are predicted for 4 Gbit/s and 500 µs, and dots are measured. Both are geometric means of the "
-              f"four models. {' and '.join(LEFT_OUT)} are not drawn.")
+    remark = (
+        "Curves are predicted for 4 Gbit/s and 500 µs, and dots are measured. Both are geometric means of the "
+        f"four models. {' and '.join(LEFT_OUT)} are not drawn."
+    )
     drawing = canvas.Drawing(sys.modules[__name__], record, "ratios", SIZE)
     return render_file(StandaloneFigure(drawing, "The scores of the config standard", remark=remark), "svg")[0].decode()

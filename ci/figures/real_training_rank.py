@@ -41,16 +41,23 @@ def main() -> None:
     others = [plan for plan in options.plans if plan.stem != NAME]
     trainings: Any = real_priority.Trainings(argparse.Namespace(**{**vars(options), "plans": others}))
     for plan in set(options.plans) - set(others):
-        trainings.models[NAME] = DistributedDataParallel(copy.deepcopy(trainings.models["alone"]),
-                                                         gradient_as_bucket_view=True)
+        trainings.models[NAME] = DistributedDataParallel(
+            copy.deepcopy(trainings.models["alone"]), gradient_as_bucket_view=True
+        )
         trainings.followers[NAME] = UnderDdp(trainings.models[NAME], plan)
     errors = trainings.warm_up(options.compared_steps)
     rounds = [trainings.one_round() for _ in range(options.rounds)]
     if dist.get_rank() == 0:
-        options.out.write_text(json.dumps({
-            "times": {name: [times[name] for times in rounds] for name in rounds[0]}, "update_errors": errors,
-            "bytes": trainings.gradients.nbytes,
-            "deferred_steps": trainings.followers[NAME].result.deferred_steps if options.plans else 0}))
+        options.out.write_text(
+            json.dumps(
+                {
+                    "times": {name: [times[name] for times in rounds] for name in rounds[0]},
+                    "update_errors": errors,
+                    "bytes": trainings.gradients.nbytes,
+                    "deferred_steps": trainings.followers[NAME].result.deferred_steps if options.plans else 0,
+                }
+            )
+        )
     dist.destroy_process_group()
 
 

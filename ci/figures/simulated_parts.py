@@ -41,9 +41,14 @@ def _gains(setting: Json) -> list[str]:
         return bool(candidate["memory"]["needed_bytes"] <= 0.9 * candidate["memory"]["available_bytes"])
 
     def saved(compressor: str) -> str:
-        best = min(candidate["step_ns"] for candidate in setting["candidates"]
-                   if candidate["compressor"] == compressor and ("sharding" in candidate) == sharded
-                   and "defer_updates" not in candidate and fits(candidate))
+        best = min(
+            candidate["step_ns"]
+            for candidate in setting["candidates"]
+            if candidate["compressor"] == compressor
+            and ("sharding" in candidate) == sharded
+            and "defer_updates" not in candidate
+            and fits(candidate)
+        )
         return f"{round(100 * (1 - best / baseline['step_ns']))} %"
 
     step = f"{'FSDP' if sharded else 'DDP'}, {units.duration(baseline['step_ns'])}"
@@ -54,10 +59,25 @@ def expectations(program: Path) -> str:
     rows = []
     for model, batch, flags, gpu, arithmetic, per_node, rates in JOBS:
         for gbps in rates:
-            printed = simulate(program, f"--model {model} --batch {batch} {flags} --gpu {gpu} --nodes {NODES} --json "
-                                        f"--arithmetic {arithmetic} --gpus-per-node {per_node} --network-gbps {gbps}")
+            printed = simulate(
+                program,
+                f"--model {model} --batch {batch} {flags} --gpu {gpu} --nodes {NODES} --json "
+                f"--arithmetic {arithmetic} --gpus-per-node {per_node} --network-gbps {gbps}",
+            )
             (setting,) = json.loads(printed)["advice"]["settings"]
-            rows.append([f"`{model}`, {batch}", f"{NODES * per_node} {gpu.upper()}, {arithmetic}", str(gbps),
-                         *_gains(setting)])
-    return table(["model, batch", "GPUs", "Gbit/s per node", "default step", "buckets", "FSDP's switches",
-                  "16-bit gradients", "`int8`"], rows)
+            rows.append(
+                [f"`{model}`, {batch}", f"{NODES * per_node} {gpu.upper()}, {arithmetic}", str(gbps), *_gains(setting)]
+            )
+    return table(
+        [
+            "model, batch",
+            "GPUs",
+            "Gbit/s per node",
+            "default step",
+            "buckets",
+            "FSDP's switches",
+            "16-bit gradients",
+            "`int8`",
+        ],
+        rows,
+    )

@@ -38,22 +38,33 @@ def predict(program: Path) -> Json:
 
     def scores(ratios: Sequence[float], latency_us: int) -> list[Json]:
         models = {job["model"]: job | {"comm_ratio": ratios} for job in config["workloads"]}
-        changed = {"workloads": list(models.values()), "link": config["link"] | {"a_us": latency_us},
-                   "min_latency": f"{latency_us}us"}
-        return [score for score in _simulated(program, config | changed)["verdict"]["scores"]
-                if score["comm_ratio"] is not None]
+        changed = {
+            "workloads": list(models.values()),
+            "link": config["link"] | {"a_us": latency_us},
+            "min_latency": f"{latency_us}us",
+        }
+        return [
+            score
+            for score in _simulated(program, config | changed)["verdict"]["scores"]
+            if score["comm_ratio"] is not None
+        ]
 
-    return {"by_ratio": scores(RATIOS, round(config["link"]["a_us"])),
-            "by_latency": {str(latency): scores((1, 2), latency) for latency in LATENCIES_US},
-            "not_ranked": {name: _best_changes(program, config, entries) for name, entries in NOT_RANKED.items()}}
+    return {
+        "by_ratio": scores(RATIOS, round(config["link"]["a_us"])),
+        "by_latency": {str(latency): scores((1, 2), latency) for latency in LATENCIES_US},
+        "not_ranked": {name: _best_changes(program, config, entries) for name, entries in NOT_RANKED.items()},
+    }
 
 
 def _simulated(program: Path, config: Json | str) -> Json:
     with tempfile.TemporaryDirectory() as name:
         file = Path(name, "config.yaml")
         file.write_text(json.dumps(config))
-        result: Json = json.loads(output_of(program, "simulate", config if isinstance(config, str) else file,
-                                            "--json", "--no-report", "--out", name))
+        result: Json = json.loads(
+            output_of(
+                program, "simulate", config if isinstance(config, str) else file, "--json", "--no-report", "--out", name
+            )
+        )
     return result
 
 
@@ -65,5 +76,6 @@ def _best_changes(program: Path, config: Json, entries: Sequence[Json | str]) ->
         for ddp, case in zip(cases[::2], cases[1::2], strict=True):
             job = case["workload"]
             steps.setdefault(job["requested_comm_ratio"], {}).setdefault(job["name"], []).append(
-                case["predicted_ns"] / ddp["predicted_ns"])
+                case["predicted_ns"] / ddp["predicted_ns"]
+            )
     return {f"ratio {ratio:g}": geometric_mean(map(min, models.values())) - 1 for ratio, models in steps.items()}

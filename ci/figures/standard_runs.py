@@ -39,11 +39,14 @@ def check_kept_launches(out: Path, commit: str, cpu: str) -> None:
     for file in (file for config in CONFIGS for file in sorted(out.glob(f"{config}/launch-*/result.json"))):
         environment = json.loads(file.read_text())["environment"]
         if (kept := environment["mergewise"]["git_revision"]) != commit:
-            raise RunRejected(f"{file.parent} was measured with the commit {kept}, expected the built {commit}: "
-                              "remove that launch, or build its commit and pass --no-build")
+            raise RunRejected(
+                f"{file.parent} was measured with the commit {kept}, expected the built {commit}: "
+                "remove that launch, or build its commit and pass --no-build"
+            )
         if (kept := environment["processor"]["model"]) and not cpu.startswith(kept):
-            raise RunRejected(f"{file.parent} was measured on {kept}, expected this machine's {cpu}: "
-                              "remove that launch")
+            raise RunRejected(
+                f"{file.parent} was measured on {kept}, expected this machine's {cpu}: remove that launch"
+            )
 
 
 def _launch(config: str, directory: Path, busy: bool) -> None:
@@ -52,8 +55,20 @@ def _launch(config: str, directory: Path, busy: bool) -> None:
     shutil.rmtree(running, ignore_errors=True)
     with idle_cores(busy):
         begin = time.monotonic()
-        on_hosts("ci/cluster.sh", 2, RATE, "--", PROGRAM, "run", config, "--interface", "eth0", "--no-report",
-                 "--out", running)
+        on_hosts(
+            "ci/cluster.sh",
+            2,
+            RATE,
+            "--",
+            PROGRAM,
+            "run",
+            config,
+            "--interface",
+            "eth0",
+            "--no-report",
+            "--out",
+            running,
+        )
         (running / "conditions.json").write_text(json.dumps({"seconds": time.monotonic() - begin, "busy": busy}))
     running.rename(directory)
 
@@ -69,10 +84,19 @@ def _pooled(directory: Path) -> Json:
     jobs = []
     for ranking in pooled["verdict"]["rankings"]:
         same = [launch[ranking["cases"][0]]["workload"] for launch in launches]
-        jobs.append({"model": same[0]["name"].split()[0], "ratio": same[0]["requested_comm_ratio"],
-                     "slowed": sum("slowed_link" in job for job in same)})
-    return {"verdict": pooled["verdict"], "jobs": jobs, "launches": len(launches),
-            "errors": [abs(case["prediction_error"]) for case in cases],
-            "disturbed": sum(bool(DISTURBED.intersection(case["flags"])) for case in cases),
-            "seconds": [launch["seconds"] for launch in conditions],
-            "busy": any(launch["busy"] for launch in conditions)}
+        jobs.append(
+            {
+                "model": same[0]["name"].split()[0],
+                "ratio": same[0]["requested_comm_ratio"],
+                "slowed": sum("slowed_link" in job for job in same),
+            }
+        )
+    return {
+        "verdict": pooled["verdict"],
+        "jobs": jobs,
+        "launches": len(launches),
+        "errors": [abs(case["prediction_error"]) for case in cases],
+        "disturbed": sum(bool(DISTURBED.intersection(case["flags"])) for case in cases),
+        "seconds": [launch["seconds"] for launch in conditions],
+        "busy": any(launch["busy"] for launch in conditions),
+    }

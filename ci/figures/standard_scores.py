@@ -11,8 +11,14 @@ from mergewise_report import units
 BASELINE = "DDP's default"
 COMPRESSORS = {"topk": "top-k", "dgc": "DGC"}
 # These plans are beyond DDP. The others run in DDP, with the buckets that `mergewise plan` exports.
-RUNTIMES = {"horovod": "Horovod", "megatron": "Megatron", "fsdp": "FSDP2", "dear": "DeAR; no clipping",
-            "priority": "our example; no clipping", "deferred_gather": "`defer_updates`, experimental"}
+RUNTIMES = {
+    "horovod": "Horovod",
+    "megatron": "Megatron",
+    "fsdp": "FSDP2",
+    "dear": "DeAR; no clipping",
+    "priority": "our example; no clipping",
+    "deferred_gather": "`defer_updates`, experimental",
+}
 # tests/torch/test_real_frameworks.py compares these rivals with their real code.
 CHECKED = ("ddp", "megatron", "fsdp")
 # The README ranks only these with compression.
@@ -27,7 +33,8 @@ def _change(row: Json, with_interval: bool = False) -> str:
     if (change := row["change"]) is None:
         return "baseline"
     return f"{_signed(change['value'])} %" + (
-        f" ({_signed(change['low'])} to {_signed(change['high'])})" if with_interval else "")
+        f" ({_signed(change['low'])} to {_signed(change['high'])})" if with_interval else ""
+    )
 
 
 def _name(row: Json) -> str:
@@ -59,8 +66,10 @@ def _head(score: Json) -> str:
 
 def _strategies(scores: Sequence[Json]) -> list[list[Json]]:
     """Returns each strategy's row of every score. The strategy with the best sum of changes comes first."""
-    rows = [[next(row for row in score["rows"] if row["label"] == first["label"]) for score in scores]
-            for first in scores[0]["rows"]]
+    rows = [
+        [next(row for row in score["rows"] if row["label"] == first["label"]) for score in scores]
+        for first in scores[0]["rows"]
+    ]
     return sorted(rows, key=lambda own: sum(row["change"]["value"] for row in own if row["change"]))
 
 
@@ -79,8 +88,10 @@ def _slowed(pooled: Json) -> str:
     ever_unslowed = {job["model"] for job in pooled["jobs"] if job["slowed"] < pooled["launches"]}
     if not ever_unslowed:
         return "The link of every job was slowed."
-    named = "; ".join(f"`{model}` at {' and '.join(ratios) if model in ever_unslowed else 'every ratio'}"
-                      for model, ratios in jobs.items())
+    named = "; ".join(
+        f"`{model}` at {' and '.join(ratios) if model in ever_unslowed else 'every ratio'}"
+        for model, ratios in jobs.items()
+    )
     return f"The link was slowed for {named}." if named else "No link was slowed."
 
 
@@ -95,22 +106,30 @@ def _percents(changes: dict[str, float]) -> list[str]:
 def dense(record: Json) -> str:
     scores, (overall,) = by_ratio(record["standard"]), _overall(record["standard"])
     hidden = {row["label"]: f"{100 * row['hidden']:.0f} %" for row in overall["rows"]}
-    rows = [[_name(own[0]), *map(_change, own), hidden[own[0]["label"]], _runtime(own[0])] for own in _strategies(scores)]
-    return table(["against DDP's default", *map(_head, scores), "comm. hidden", "what runs it today"],
-                 [[*_bound(scores), "", ""], *rows])
+    rows = [
+        [_name(own[0]), *map(_change, own), hidden[own[0]["label"]], _runtime(own[0])] for own in _strategies(scores)
+    ]
+    return table(
+        ["against DDP's default", *map(_head, scores), "comm. hidden", "what runs it today"],
+        [[*_bound(scores), "", ""], *rows],
+    )
 
 
 def compressed(record: Json) -> str:
     scores = by_ratio(record["standard_compressed"])
     shown = [score for score in scores if score["comm_ratio"] == 1]
-    return table(["against DDP's buckets", *map(_head, shown)],
-                 ([_name(own[0]), *map(_change, own)] for own in _strategies(shown) if strategy_of(own[0]) in HEADLINE))
+    return table(
+        ["against DDP's buckets", *map(_head, shown)],
+        ([_name(own[0]), *map(_change, own)] for own in _strategies(shown) if strategy_of(own[0]) in HEADLINE),
+    )
 
 
 def not_ranked(record: Json) -> str:
     changes = record["predicted"]["not_ranked"]
-    return table(["not ranked, predicted", *next(iter(changes.values()))],
-                 ([name, *_percents(own)] for name, own in changes.items()))
+    return table(
+        ["not ranked, predicted", *next(iter(changes.values()))],
+        ([name, *_percents(own)] for name, own in changes.items()),
+    )
 
 
 def _score_table(scores: Sequence[Json]) -> str:
@@ -119,8 +138,10 @@ def _score_table(scores: Sequence[Json]) -> str:
         return f"{_change(row, with_interval=True)}; {100 * row['hidden']:.0f} %{spent}"
 
     first = "score; hidden" + ", compression" * bool(_compressor(scores[0]))
-    return table([first, *map(_head, scores)],
-                 [_bound(scores), *([_name(own[0]), *map(cell, own)] for own in _strategies(scores))])
+    return table(
+        [first, *map(_head, scores)],
+        [_bound(scores), *([_name(own[0]), *map(cell, own)] for own in _strategies(scores))],
+    )
 
 
 def every_job(config: str, record: Json) -> str:
@@ -131,9 +152,13 @@ def every_job(config: str, record: Json) -> str:
         own = {row["label"]: row for row in ranking["rows"]}
         baseline = next(row for row in ranking["rows"] if row["case"] == ranking["baseline"])
         marks = {label: "?" if row["noisy"] else r"\*" * row["leads"] for label, row in own.items()}
-        rows.append([", ".join(filter(None, [f"`{job['model']}`", _compressor(ranking), f"{job['ratio']:g}"])),
-                     f"{baseline['step_ns'] / 1e6:.0f} ms",
-                     *(_signed(own[label]["change"]["value"]) + marks[label] for label in labels)])
+        rows.append(
+            [
+                ", ".join(filter(None, [f"`{job['model']}`", _compressor(ranking), f"{job['ratio']:g}"])),
+                f"{baseline['step_ns'] / 1e6:.0f} ms",
+                *(_signed(own[label]["change"]["value"]) + marks[label] for label in labels),
+            ]
+        )
     first = "model, " + "compressor, " * bool(_compressor(pooled["verdict"]["rankings"][0])) + "ratio"
     return table([first, BASELINE, *(f"`{label}`" for label in labels)], rows)
 
@@ -143,17 +168,31 @@ def with_intervals(config: str, record: Json) -> str:
     errors, scores = pooled["errors"], by_ratio(pooled)
     latencies = sorted(round(latency / 1e3) for score in scores for latency in score["latency_ns"])
     latency = " to ".join(map(str, dict.fromkeys([latencies[0], latencies[-1]])))
-    return "\n\n".join([_score_table(scores), wrapped(
-        f"{_slowed(pooled)} The smallest collective took {latency}{units.NBSP}µs. A launch took up to "
-        f"{max(pooled['seconds']) / 60:.0f} minutes. The median error of the predictions is "
-        f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. Of the {len(errors)} "
-        f"cases, {pooled['disturbed']} {'was' if pooled['disturbed'] == 1 else 'were'} flagged as disturbed.")])
+    return "\n\n".join(
+        [
+            _score_table(scores),
+            wrapped(
+                f"{_slowed(pooled)} The smallest collective took {latency}{units.NBSP}µs. A launch took up to "
+                f"{max(pooled['seconds']) / 60:.0f} minutes. The median error of the predictions is "
+                f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. Of the {len(errors)} "
+                f"cases, {pooled['disturbed']} {'was' if pooled['disturbed'] == 1 else 'were'} flagged as disturbed."
+            ),
+        ]
+    )
 
 
 def by_latency(record: Json) -> str:
-    columns = {f"{_head(score)}, {latency} µs": score
-               for latency, scores in record["predicted"]["by_latency"].items() for score in scores}
+    columns = {
+        f"{_head(score)}, {latency} µs": score
+        for latency, scores in record["predicted"]["by_latency"].items()
+        for score in scores
+    }
     heads = sorted(columns, key=lambda head: columns[head]["comm_ratio"])
-    return table(["predicted score", *heads], ([_name(own[0]), *map(_change, own)]
-                                               for own in _strategies([columns[head] for head in heads])
-                                               if own[0]["change"]))
+    return table(
+        ["predicted score", *heads],
+        (
+            [_name(own[0]), *map(_change, own)]
+            for own in _strategies([columns[head] for head in heads])
+            if own[0]["change"]
+        ),
+    )

@@ -64,15 +64,27 @@ def installation(directory: Path, program: Path, torch_python: str) -> dict[str,
         (directory / "bin" / name).write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
         (directory / "bin" / name).chmod(0o755)
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(_LAUNCHER_VARIABLES)}
-    return {**inherited, "PATH": f"{directory / 'bin'}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT / "reports"),
-            "MERGEWISE_PROGRAM": str(program.absolute()), "MERGEWISE_REPORT": "on",
-            "MERGEWISE_CACHE": str(directory / ".cache/mergewise")}
+    return {
+        **inherited,
+        "PATH": f"{directory / 'bin'}:{os.environ['PATH']}",
+        "PYTHONPATH": str(ROOT / "reports"),
+        "MERGEWISE_PROGRAM": str(program.absolute()),
+        "MERGEWISE_REPORT": "on",
+        "MERGEWISE_CACHE": str(directory / ".cache/mergewise"),
+    }
 
 
 def run(command: str, directory: Path, environment: Mapping[str, str]) -> str:
     """The output to show: standard error, which has the progress, only where nothing else was printed."""
-    with subprocess.Popen(["bash", "-e", "-c", command], cwd=directory, env=environment, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as process:
+    with subprocess.Popen(
+        ["bash", "-e", "-c", command],
+        cwd=directory,
+        env=environment,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        start_new_session=True,
+    ) as process:
         try:
             printed, errors = process.communicate(timeout=TIMEOUT_S)
         except (subprocess.TimeoutExpired, KeyboardInterrupt):

@@ -42,7 +42,8 @@ def main(environment: Path, file: Path, folder: Path) -> int:
     target.mkdir(parents=True, exist_ok=True)
     # Not the package's URL, which may name a private mirror.
     (target / "PACKAGE").write_text(
-        f"conda package {owner['name']} {owner['version']} {owner['build']}\nLicense: {owner['license']}\n")
+        f"conda package {owner['name']} {owner['version']} {owner['build']}\nLicense: {owner['license']}\n"
+    )
     return 0 if texts else 1
 
 

@@ -17,8 +17,9 @@ from scikit_build_core.build import *  # type: ignore[import-not-found]  # noqa:
 
 
 def _output_of(module: str, *arguments: str | Path) -> str:
-    return subprocess.run([sys.executable, "-m", module, *arguments], stdout=subprocess.PIPE, text=True,
-                          check=True).stdout
+    return subprocess.run(
+        [sys.executable, "-m", module, *arguments], stdout=subprocess.PIPE, text=True, check=True
+    ).stdout
 
 
 def _platform_of(wheel: Path) -> str:
@@ -31,14 +32,17 @@ def _platform_of(wheel: Path) -> str:
     return re.sub(r"(?<=^manylinux_2_)\d+", lambda minor: str(max(int(minor[0]), 28)), tag)
 
 
-def build_wheel(wheel_directory: str, config_settings: dict[str, Any] | None = None,
-                metadata_directory: str | None = None) -> str:
+def build_wheel(
+    wheel_directory: str, config_settings: dict[str, Any] | None = None, metadata_directory: str | None = None
+) -> str:
     wheel = Path(wheel_directory, build.build_wheel(wheel_directory, config_settings, metadata_directory))
     if wheel.name.endswith("-any.whl"):  # `wheel.cmake=false` has left the binary out.
         return wheel.name
     tag = _platform_of(wheel)
     if tag.startswith("linux_"):
-        print(f"mergewise: auditwheel knows no glibc as new as {wheel.name} needs: install it only on this system",
-              file=sys.stderr)
+        print(
+            f"mergewise: auditwheel knows no glibc as new as {wheel.name} needs: install it only on this system",
+            file=sys.stderr,
+        )
         return wheel.name
     return _output_of("wheel", "tags", "--remove", "--platform-tag", tag, wheel).strip()

@@ -19,13 +19,19 @@ SCRIPT = Path(__file__).resolve().parents[1] / "beside_ddp.sh"
 def test_real_ddp_and_the_replay_come_to_a_row(tmp_path):
     trace = {"forward_us": 1000, "layers": 4 * [{"parameters": 100_000, "backward_us": 2000}]}
     (tmp_path / "trace.json").write_text(json.dumps(trace))
-    done = subprocess.run([SCRIPT, tmp_path / "trace.json", "--budget", "0", "--turns", "1", "--steps", "6"],
-                          env={**os.environ, "HOSTS": "2", "SLOWDOWNS": "1", "OUT": str(tmp_path)},
-                          capture_output=True, text=True, timeout=300, check=False)
+    done = subprocess.run(
+        [SCRIPT, tmp_path / "trace.json", "--budget", "0", "--turns", "1", "--steps", "6"],
+        env={**os.environ, "HOSTS": "2", "SLOWDOWNS": "1", "OUT": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     times = r"\d+ \([+-]\d+ %\), \d+ \([+-]\d+ %\)"
-    assert re.fullmatch(rf"\| 2 \| x 1 \| \d+ \| \d+ \| \d \| [\d.]+ \(.*\) \| {times} \| {times} \|",
-                        done.stdout.splitlines()[-1])
+    assert re.fullmatch(
+        rf"\| 2 \| x 1 \| \d+ \| \d+ \| \d \| [\d.]+ \(.*\) \| {times} \| {times} \|", done.stdout.splitlines()[-1]
+    )
 
 
 def test_a_missing_trace_is_named(tmp_path):

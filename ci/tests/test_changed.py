@@ -21,18 +21,22 @@ def selected(path):
     return {part if tests == "cpp" else tests for part, tests in changed.select([path], SOURCES)}
 
 
-@pytest.mark.parametrize(("path", "concerned", "other"), [
-    ("python/mergewise_torch/tuning/trial.py", "tests/torch/test_tune.py", "slow"),
-    ("kernels/blocks/cuda_blocks.cu", "gpu", "tests/launchers/test_launchers.py"),
-    ("bench/distributed/launch/slurm.cpp", "tests/launchers/test_launchers.py", "headers"),
-    ("bench/papers/csv.hpp", "headers", "tests/torch/test_tune.py"),
-    ("reports/mergewise_report/templates/page.js", "tests/browser/test_page_script.py", "asan"),
-    ("docs/clusters.md", "tests/launchers/test_launchers.py", "gpu"),
-    ("docs/tutorial.md", "tests/torch/test_tutorial.py", "tests/torch/test_tune.py"),
-    ("tests/torch/test_tune.py", "tests/torch/test_tune.py", "tests/torch/test_sharded.py"),
-    ("tests/torch/helpers/quantized_rounds.py", "tests/torch/test_compression_quantized.py", "slow"),
-    ("tests/browser/chromium.py", "tests/torch/test_convergence.py", "gpu"),
-    ("ci/tests/test_install.py", "ci/tests/test_wheel.py", "ci/tests/test_lint.py")])
+@pytest.mark.parametrize(
+    ("path", "concerned", "other"),
+    [
+        ("python/mergewise_torch/tuning/trial.py", "tests/torch/test_tune.py", "slow"),
+        ("kernels/blocks/cuda_blocks.cu", "gpu", "tests/launchers/test_launchers.py"),
+        ("bench/distributed/launch/slurm.cpp", "tests/launchers/test_launchers.py", "headers"),
+        ("bench/papers/csv.hpp", "headers", "tests/torch/test_tune.py"),
+        ("reports/mergewise_report/templates/page.js", "tests/browser/test_page_script.py", "asan"),
+        ("docs/clusters.md", "tests/launchers/test_launchers.py", "gpu"),
+        ("docs/tutorial.md", "tests/torch/test_tutorial.py", "tests/torch/test_tune.py"),
+        ("tests/torch/test_tune.py", "tests/torch/test_tune.py", "tests/torch/test_sharded.py"),
+        ("tests/torch/helpers/quantized_rounds.py", "tests/torch/test_compression_quantized.py", "slow"),
+        ("tests/browser/chromium.py", "tests/torch/test_convergence.py", "gpu"),
+        ("ci/tests/test_install.py", "ci/tests/test_wheel.py", "ci/tests/test_lint.py"),
+    ],
+)
 def test_a_path_selects_its_tests_and_not_all(path, concerned, other):
     assert selected(path) & {concerned, other} == {concerned}
 
@@ -45,8 +49,12 @@ def test_what_all_depend_on_or_no_rule_knows_selects_everything(path):
 def test_every_pattern_of_the_rules_matches_something():
     files = changed.git("ls-files", "-co", "--exclude-standard").splitlines()
     assert [pattern for pattern in changed.RULES if not fnmatch.filter(files, pattern)] == []
-    assert [pattern for group in changed.RULES.values() for pattern in group
-            if not fnmatch.filter([*changed.CPP_PARTS, *TESTS], pattern)] == []
+    assert [
+        pattern
+        for group in changed.RULES.values()
+        for pattern in group
+        if not fnmatch.filter([*changed.CPP_PARTS, *TESTS], pattern)
+    ] == []
 
 
 @pytest.mark.parametrize("part", ["asan", "tsan"])

@@ -18,8 +18,14 @@ SCRIPT = ROOT / "ci/compression_steps.sh"
 
 
 def measure(out, *arguments):
-    done = subprocess.run([SCRIPT, *arguments, "--rounds", "1", "--block-ms", "1"], capture_output=True, text=True,
-                          env={**os.environ, "RATES": "10gbit", "OUT": str(out)}, timeout=900, check=False)
+    done = subprocess.run(
+        [SCRIPT, *arguments, "--rounds", "1", "--block-ms", "1"],
+        capture_output=True,
+        text=True,
+        env={**os.environ, "RATES": "10gbit", "OUT": str(out)},
+        timeout=900,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -48,9 +54,25 @@ def test_the_experiment_reads_the_step_times(tmp_path):
     chosen = ["--task", "text", "--optimizer", "adamw", "--text", tmp_path / "text"]
     measure(tmp_path, "convergence", *chosen)
     python = os.environ.get("MERGEWISE_NEW_TORCH_PYTHON", ROOT / ".venv-torch/bin/python")
-    done = subprocess.run([python, "-m", "mergewise_torch.convergence", *chosen, "--steps", "10", "--out", tmp_path,
-                           "--step-times", tmp_path / "step-times-10gbit.json"], capture_output=True, text=True,
-                          env={**os.environ, "PYTHONPATH": str(ROOT / "reports")}, timeout=900, check=False)
+    done = subprocess.run(
+        [
+            python,
+            "-m",
+            "mergewise_torch.convergence",
+            *chosen,
+            "--steps",
+            "10",
+            "--out",
+            tmp_path,
+            "--step-times",
+            tmp_path / "step-times-10gbit.json",
+        ],
+        capture_output=True,
+        text=True,
+        env={**os.environ, "PYTHONPATH": str(ROOT / "reports")},
+        timeout=900,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     assert "At 10 Gbit/s, " in done.stdout and done.stdout.count(" ms) |") == 10
 

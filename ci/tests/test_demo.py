@@ -23,10 +23,13 @@ def run_demo(repository: Repository, files: dict[str, str]) -> subprocess.Comple
     return subprocess.run(["ci/demo.sh"], cwd=repository.root, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize(("files", "targets"), [
-    ({}, "mergewise_program mergewise_compress"), ({"build/release/lib/mergewise_gpu.so": ""}, "mergewise")])
+@pytest.mark.parametrize(
+    ("files", "targets"),
+    [({}, "mergewise_program mergewise_compress"), ({"build/release/lib/mergewise_gpu.so": ""}, "mergewise")],
+)
 def test_it_builds_gpu_code_only_if_that_would_go_stale(
-        repository: Repository, files: dict[str, str], targets: str) -> None:
+    repository: Repository, files: dict[str, str], targets: str
+) -> None:
     done = run_demo(repository, files)
     assert done.returncode == 0, done.stderr
     assert f"built release {targets}\n" in done.stdout

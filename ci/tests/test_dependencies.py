@@ -15,20 +15,37 @@ def configure(directory, files, cuda="OFF", **variables):
     for name, text in files.items():
         (directory / "module" / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / "module" / name).write_text(text)
-    done = subprocess.run(["cmake", "-GNinja", "-S", SOURCE, "-B", directory / "build", f"-DMERGEWISE_CUDA={cuda}",
-                           "-DMERGEWISE_TESTS=OFF", "-DMERGEWISE_BENCHMARKS=OFF"], capture_output=True, text=True,
-                          env=os.environ | {name: str(directory / "module" / path) for name, path in variables.items()},
-                          check=False)
+    done = subprocess.run(
+        [
+            "cmake",
+            "-GNinja",
+            "-S",
+            SOURCE,
+            "-B",
+            directory / "build",
+            f"-DMERGEWISE_CUDA={cuda}",
+            "-DMERGEWISE_TESTS=OFF",
+            "-DMERGEWISE_BENCHMARKS=OFF",
+        ],
+        capture_output=True,
+        text=True,
+        env=os.environ | {name: str(directory / "module" / path) for name, path in variables.items()},
+        check=False,
+    )
     return done.stderr, (directory / "build/build.ninja").read_text() if done.returncode == 0 else ""
 
 
 def module(yaml, blas, hwloc):
-    return {"lib/cmake/yaml-cpp/yaml-cpp-config.cmake": "add_library(yaml-cpp::yaml-cpp INTERFACE IMPORTED)\n"
-            "target_compile_definitions(yaml-cpp::yaml-cpp INTERFACE YAML_OF_THE_MODULE)\n",
-            "lib/cmake/yaml-cpp/yaml-cpp-config-version.cmake": f"set(PACKAGE_VERSION {yaml})\n",
-            "include/openblas/cblas.h": "", "include/hwloc.h": "", "lib64/libhwloc.so": "",
-            "include/openblas/openblas_config.h": f'#define OPENBLAS_VERSION " OpenBLAS {blas} "\n',
-            "include/hwloc/autogen/config.h": f'#define HWLOC_VERSION "{hwloc}"\n'}
+    return {
+        "lib/cmake/yaml-cpp/yaml-cpp-config.cmake": "add_library(yaml-cpp::yaml-cpp INTERFACE IMPORTED)\n"
+        "target_compile_definitions(yaml-cpp::yaml-cpp INTERFACE YAML_OF_THE_MODULE)\n",
+        "lib/cmake/yaml-cpp/yaml-cpp-config-version.cmake": f"set(PACKAGE_VERSION {yaml})\n",
+        "include/openblas/cblas.h": "",
+        "include/hwloc.h": "",
+        "lib64/libhwloc.so": "",
+        "include/openblas/openblas_config.h": f'#define OPENBLAS_VERSION " OpenBLAS {blas} "\n',
+        "include/hwloc/autogen/config.h": f'#define HWLOC_VERSION "{hwloc}"\n',
+    }
 
 
 @pytest.mark.parametrize("variables", [{"CMAKE_PREFIX_PATH": ""}, {"CPATH": "include"}])

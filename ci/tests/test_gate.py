@@ -45,8 +45,13 @@ def check(repository):
     for name, text in FILES.items():
         repository.write(name, text).chmod(0o755)
     shutil.copy(SOURCE / "pytest.ini", repository.root)
-    return lambda: subprocess.run([sys.executable, "ci/gate.py"], cwd=repository.root, capture_output=True, text=True,
-                                  env={**os.environ, "MERGEWISE_PROGRAM": str(repository.root / "mergewise")})
+    return lambda: subprocess.run(
+        [sys.executable, "ci/gate.py"],
+        cwd=repository.root,
+        capture_output=True,
+        text=True,
+        env={**os.environ, "MERGEWISE_PROGRAM": str(repository.root / "mergewise")},
+    )
 
 
 def test_the_sample_has_the_listed_tests_of_the_second_tier_only(check):
@@ -55,18 +60,27 @@ def test_the_sample_has_the_listed_tests_of_the_second_tier_only(check):
     assert done.stdout.splitlines() == ["tests/cli/test_a.py::test_add", "tests/torch/test_b.py::test_tune[a b]"]
 
 
-@pytest.mark.parametrize(("file", "old", "new", "said"), [
-    ("mergewise", "Plans", "Plans\\n  fuse  Fuses", "`fuse` has no test in the gate: list one under [commands]"),
-    ("mergewise", "Adds", "Adds\\n  drop  Drops", "`history drop` has no test"),
-    ("mergewise", "  plan  Plans\\n", "", "`plan`, which the product does not have"),
-    ("python/mergewise_torch/__init__.py", '"tune"', '"tune", "fuse"', "`fuse` has no test in the gate"),
-    ("ci/gate.toml", '"tests/torch/test_b.py"', "", "`tune` has no test"),
-    ("ci/gate.toml", "test_b.py", "test_c.py", "there is no test tests/torch/test_c.py"),
-    ("ci/gate.toml", "test_b.py", "test_b.py::test_tune[a]", "there is no test tests/torch/test_b.py::test_tune[a]"),
-    ("ci/gate.toml", "[python]", "[python", "line 5"),
-    ("tests/cli/test_a.py", "test_plan(", "test_plans(", "there is no test tests/cli/test_a.py::test_plan:"),
-    ("tests/cli/test_a.py", "extended", "nightly", "test_add runs only nightly"),
-    ("tests/cli/test_a.py", "import pytest", "import nothing", "No module named 'nothing'")])
+@pytest.mark.parametrize(
+    ("file", "old", "new", "said"),
+    [
+        ("mergewise", "Plans", "Plans\\n  fuse  Fuses", "`fuse` has no test in the gate: list one under [commands]"),
+        ("mergewise", "Adds", "Adds\\n  drop  Drops", "`history drop` has no test"),
+        ("mergewise", "  plan  Plans\\n", "", "`plan`, which the product does not have"),
+        ("python/mergewise_torch/__init__.py", '"tune"', '"tune", "fuse"', "`fuse` has no test in the gate"),
+        ("ci/gate.toml", '"tests/torch/test_b.py"', "", "`tune` has no test"),
+        ("ci/gate.toml", "test_b.py", "test_c.py", "there is no test tests/torch/test_c.py"),
+        (
+            "ci/gate.toml",
+            "test_b.py",
+            "test_b.py::test_tune[a]",
+            "there is no test tests/torch/test_b.py::test_tune[a]",
+        ),
+        ("ci/gate.toml", "[python]", "[python", "line 5"),
+        ("tests/cli/test_a.py", "test_plan(", "test_plans(", "there is no test tests/cli/test_a.py::test_plan:"),
+        ("tests/cli/test_a.py", "extended", "nightly", "test_add runs only nightly"),
+        ("tests/cli/test_a.py", "import pytest", "import nothing", "No module named 'nothing'"),
+    ],
+)
 def test_a_gap_in_the_list_fails_and_is_named(repository, check, file, old, new, said):
     repository.replace(file, old, new)
     done = check()

@@ -10,9 +10,15 @@ from pathlib import Path
 import pytest
 
 CHECK = Path(__file__).resolve().parents[1] / "check_imports.py"
-FILES = {"__init__": "from mergewise_torch.api import tune", "api": "from mergewise_torch import errors, ranks",
-         "errors": "", "kernels/__init__": "", "ranks/__init__": "from .group import Ranks",
-         "ranks/group": "from mergewise_torch.ranks import failure", "ranks/failure": "from ..errors import Error"}
+FILES = {
+    "__init__": "from mergewise_torch.api import tune",
+    "api": "from mergewise_torch import errors, ranks",
+    "errors": "",
+    "kernels/__init__": "",
+    "ranks/__init__": "from .group import Ranks",
+    "ranks/group": "from mergewise_torch.ranks import failure",
+    "ranks/failure": "from ..errors import Error",
+}
 
 
 def check(root, changes):
@@ -25,19 +31,28 @@ def check(root, changes):
     return done.stdout
 
 
-@pytest.mark.parametrize("text", [
-    "", "if TYPE_CHECKING:\n    from mergewise_torch import api", "def __getattr__(name):\n    from . import api"])
+@pytest.mark.parametrize(
+    "text",
+    ["", "if TYPE_CHECKING:\n    from mergewise_torch import api", "def __getattr__(name):\n    from . import api"],
+)
 def test_imports_for_types_and_for_old_names_do_not_count(tmp_path, text):
     assert check(tmp_path, {"errors": text}) == ""
 
 
-@pytest.mark.parametrize(("text", "used"), [
-    ("import mergewise_torch.api", "api"), ("from mergewise_torch import api", "api"),
-    ("from mergewise_torch.api import tune", "api"), ("from .. import api", "api"),
-    ("from mergewise_torch import tune", "__init__"), ("def late():\n    from ..api import tune", "api"),
-    ("if TYPE_CHECKING:\n    pass\nelse:\n    from .. import api", "api"),
-    ("class Proxy:\n    def __getattr__(self, name):\n        from .. import api", "api"),
-    ("from mergewise_torch.ranks.group import Ranks", "ranks")])
+@pytest.mark.parametrize(
+    ("text", "used"),
+    [
+        ("import mergewise_torch.api", "api"),
+        ("from mergewise_torch import api", "api"),
+        ("from mergewise_torch.api import tune", "api"),
+        ("from .. import api", "api"),
+        ("from mergewise_torch import tune", "__init__"),
+        ("def late():\n    from ..api import tune", "api"),
+        ("if TYPE_CHECKING:\n    pass\nelse:\n    from .. import api", "api"),
+        ("class Proxy:\n    def __getattr__(self, name):\n        from .. import api", "api"),
+        ("from mergewise_torch.ranks.group import Ranks", "ranks"),
+    ],
+)
 def test_a_part_may_use_only_the_layers_below_it(tmp_path, text, used):
     (line,) = check(tmp_path, {"kernels/__init__": text}).splitlines()
     assert line.startswith(f"python/mergewise_torch/kernels/__init__.py:{len(text.splitlines())}: ")
@@ -58,13 +73,20 @@ def write_package(root, directory, text):
     (root / directory / "__init__.py").write_text(text)
 
 
-@pytest.mark.parametrize("text", [
-    "import mergewise_report", "from mergewise_report.rendering import render",
-    "def late():\n    import os, mergewise_report.units", "if TYPE_CHECKING:\n    from mergewise_report import units"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "import mergewise_report",
+        "from mergewise_report.rendering import render",
+        "def late():\n    import os, mergewise_report.units",
+        "if TYPE_CHECKING:\n    from mergewise_report import units",
+    ],
+)
 def test_a_package_may_not_import_one_that_imports_it(tmp_path, text):
     write_package(tmp_path, "reports/mergewise_report", "from mergewise_torch.binary import find_binary")
     assert check(tmp_path, {"errors": text}) == (
-        f"python/mergewise_torch/errors.py:{len(text.splitlines())}: mergewise_torch may not import mergewise_report\n")
+        f"python/mergewise_torch/errors.py:{len(text.splitlines())}: mergewise_torch may not import mergewise_report\n"
+    )
 
 
 def test_a_new_package_needs_a_rule(tmp_path):

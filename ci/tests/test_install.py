@@ -30,8 +30,17 @@ def prefix(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def consumer(prefix: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The directory in which tests/consumer was built."""
     build = tmp_path_factory.mktemp("consumer")
-    output_of("cmake", "-S", SOURCE / "tests/consumer", "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}",
-              "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
+    output_of(
+        "cmake",
+        "-S",
+        SOURCE / "tests/consumer",
+        "-B",
+        build,
+        "-G",
+        "Ninja",
+        f"-DCMAKE_PREFIX_PATH={prefix}",
+        "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON",
+    )
     output_of("cmake", "--build", build)
     return build
 
@@ -39,8 +48,9 @@ def consumer(prefix: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_a_consumer_plans_as_the_program_does(prefix: Path, consumer: Path) -> None:
     profile = SOURCE / "tests/golden/planner/edge_ddp_cap.json"
     ends, iteration = output_of(consumer / "plan_profile", profile, "optimal").splitlines()
-    plan = json.loads(output_of(prefix / "bin/mergewise", "plan", "--profile", profile, "--strategy", "optimal",
-                                "--format", "json"))
+    plan = json.loads(
+        output_of(prefix / "bin/mergewise", "plan", "--profile", profile, "--strategy", "optimal", "--format", "json")
+    )
     assert [int(end) for end in ends.split()] == plan["groups"]
     assert float(iteration) == plan["iteration_ns"]
 
@@ -65,15 +75,32 @@ def test_public_headers_include_only_public_headers(prefix: Path) -> None:
 
 def test_the_program_knows_no_source_folder(prefix: Path) -> None:
     files = [prefix / "bin/mergewise", *prefix.glob("lib/*.so")]
-    assert [file.name for file in files if bytes(SOURCE) + b"\0" in file.read_bytes()
-            or bytes(SOURCE / "configs") in file.read_bytes()] == []
+    assert [
+        file.name
+        for file in files
+        if bytes(SOURCE) + b"\0" in file.read_bytes() or bytes(SOURCE / "configs") in file.read_bytes()
+    ] == []
 
 
 def assert_help_leads_to_the_cited_pages(program: Path, installation: Path) -> None:
     (manual,) = map(Path, re.findall(r"^Manual: (.+)", output_of(program, "--help"), re.MULTILINE))
     assert manual.is_relative_to(installation)
-    cited = output_of("git", "-C", SOURCE, "grep", "-hoE", r"\bdocs/[a-z-]+\.md", "--", "bench", "cmake", "configs",
-                      "kernels", "python/mergewise*", "reports/mergewise*", "workloads").split()
+    cited = output_of(
+        "git",
+        "-C",
+        SOURCE,
+        "grep",
+        "-hoE",
+        r"\bdocs/[a-z-]+\.md",
+        "--",
+        "bench",
+        "cmake",
+        "configs",
+        "kernels",
+        "python/mergewise*",
+        "reports/mergewise*",
+        "workloads",
+    ).split()
     assert "docs/pytorch.md" in cited
     assert [page for page in cited if not (manual.parent / page).is_file()] == []
 
@@ -84,9 +111,24 @@ def test_the_help_leads_to_the_installed_manual(prefix: Path) -> None:
 
 def failure_of_configuring(build: Path, *options: str) -> str:
     """The text of the only error."""
-    done = subprocess.run(["cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DMERGEWISE_TESTS=OFF",
-                           "-DMERGEWISE_BENCHMARKS=OFF", *options], capture_output=True, text=True, timeout=600,
-                          check=False)
+    done = subprocess.run(
+        [
+            "cmake",
+            "-S",
+            SOURCE,
+            "-B",
+            build,
+            "-G",
+            "Ninja",
+            "-DMERGEWISE_TESTS=OFF",
+            "-DMERGEWISE_BENCHMARKS=OFF",
+            *options,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
     assert done.returncode != 0
     assert done.stderr.count("CMake Error") == 1, done.stderr
     return " ".join(done.stderr.split())
@@ -126,14 +168,20 @@ esac
     return nvcc
 
 
-@pytest.mark.parametrize(("release", "reason"), [("11.8", "CUDA 12 or later is needed, found 11.8"),
-                                                 ("12.0", "unsupported GNU version")])
+@pytest.mark.parametrize(
+    ("release", "reason"), [("11.8", "CUDA 12 or later is needed, found 11.8"), ("12.0", "unsupported GNU version")]
+)
 def test_an_unusable_nvcc_leaves_the_cpu_parts_unless_cuda_was_asked_for(
-        tmp_path: Path, monkeypatch: pytest.MonkeyPatch, release: str, reason: str) -> None:
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, release: str, reason: str
+) -> None:
     monkeypatch.setenv("CUDACXX", str(stub_nvcc(tmp_path, release)))
     build = tmp_path / "build"
-    done = subprocess.run(["cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DMERGEWISE_TESTS=OFF",
-                           "-DMERGEWISE_BENCHMARKS=OFF"], capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        ["cmake", "-S", SOURCE, "-B", build, "-G", "Ninja", "-DMERGEWISE_TESTS=OFF", "-DMERGEWISE_BENCHMARKS=OFF"],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert "Building without the module for GPUs" in done.stderr and reason in done.stderr
     commands = json.loads((build / "compile_commands.json").read_text())
     assert not any(entry["file"].endswith(".cu") for entry in commands)
@@ -142,21 +190,35 @@ def test_an_unusable_nvcc_leaves_the_cpu_parts_unless_cuda_was_asked_for(
     assert reason in failure_of_configuring(build, "-DMERGEWISE_CUDA=ON")
 
 
-@pytest.mark.parametrize(("known", "gpus", "expected"), [
-    ("50 60 70 72 75 80 86 87 89 90", None, "70-real 75-real 80-real 86-real 89-real 90-real 90-virtual"),
-    ("75 80 86 87 88 89 90 100 110 103 120 121", None,
-     "75-real 80-real 86-real 89-real 90-real 100-real 120-real 90-virtual 100-virtual"),
-    ("61 70 80 86 90", "7.0 6.1 8.6 7.0", "70 86"),
-    ("70 80 90", "12.0", "80-virtual")])
+@pytest.mark.parametrize(
+    ("known", "gpus", "expected"),
+    [
+        ("50 60 70 72 75 80 86 87 89 90", None, "70-real 75-real 80-real 86-real 89-real 90-real 90-virtual"),
+        (
+            "75 80 86 87 88 89 90 100 110 103 120 121",
+            None,
+            "75-real 80-real 86-real 89-real 90-real 100-real 120-real 90-virtual 100-virtual",
+        ),
+        ("61 70 80 86 90", "7.0 6.1 8.6 7.0", "70 86"),
+        ("70 80 90", "12.0", "80-virtual"),
+    ],
+)
 def test_the_targets_are_those_that_nvcc_knows(tmp_path: Path, known: str, gpus: str | None, expected: str) -> None:
     nvcc = stub_nvcc(tmp_path, "12.6", known)
     (tmp_path / "nvidia-smi").write_text(f"#!/bin/sh\nprintf '%s\\n' {gpus}\n")
     (tmp_path / "nvidia-smi").chmod(0o755)
     (tmp_path / "targets.cmake").write_text(
         f"cmake_minimum_required(VERSION 3.25)\ninclude([[{SOURCE}/cmake/MergewiseNvcc.cmake]])\n"
-        f'mergewise_gpu_targets(targets [[{nvcc}]])\nmessage(STATUS "${{targets}}")\n')
-    said = output_of("env", f"PATH={tmp_path}:{os.environ['PATH']}", "cmake",
-                     f"-DMERGEWISE_ONE_GPU_TARGET={gpus is not None}", "-P", tmp_path / "targets.cmake")
+        f'mergewise_gpu_targets(targets [[{nvcc}]])\nmessage(STATUS "${{targets}}")\n'
+    )
+    said = output_of(
+        "env",
+        f"PATH={tmp_path}:{os.environ['PATH']}",
+        "cmake",
+        f"-DMERGEWISE_ONE_GPU_TARGET={gpus is not None}",
+        "-P",
+        tmp_path / "targets.cmake",
+    )
     assert said.split()[1].split(";") == expected.split()
 
 

@@ -20,8 +20,11 @@ def build(repository):
     for name in NAMES:
         repository.write(f"bench/parts/{name}", "")
     repository.write("bench/parts/CMakeLists.txt", "file(GLOB sources *.cpp)\nadd_library(parts ${sources})\n")
-    repository.replace("CMakeLists.txt", "add_library(mergewise_core STATIC bench/core/thing.cpp)",
-                       f"add_subdirectory(bench/parts)\ninclude([[{SOURCE}/cmake/MergewiseEditedSources.cmake]])")
+    repository.replace(
+        "CMakeLists.txt",
+        "add_library(mergewise_core STATIC bench/core/thing.cpp)",
+        f"add_subdirectory(bench/parts)\ninclude([[{SOURCE}/cmake/MergewiseEditedSources.cmake]])",
+    )
     repository.commit()
 
     def objects():
@@ -29,8 +32,9 @@ def build(repository):
 
     def run(quick="ON"):
         before = objects()
-        subprocess.run(["ci/build.sh"], cwd=repository.root, check=True,
-                       env={**os.environ, "MERGEWISE_QUICK_BUILD": quick})
+        subprocess.run(
+            ["ci/build.sh"], cwd=repository.root, check=True, env={**os.environ, "MERGEWISE_QUICK_BUILD": quick}
+        )
         return {name.split(".")[0] for name, _ in objects() - before}
 
     assert run() == {"unity_0_cxx"}
@@ -60,5 +64,9 @@ def test_only_the_latest_edits_leave_their_unit_and_only_in_a_quick_build(reposi
 def test_only_two_small_sources_are_compiled_with_the_path_of_the_checkout():
     """The compiler cache makes other arguments relative, but no definition."""
     commands = json.loads((SOURCE / "build/release/compile_commands.json").read_text())
-    assert {Path(entry["file"]).name for entry in commands for word in shlex.split(entry["command"])
-            if word.startswith("-D") and f'"{SOURCE}' in word} == {"paths.cpp", "source_directory.cpp"}
+    assert {
+        Path(entry["file"]).name
+        for entry in commands
+        for word in shlex.split(entry["command"])
+        if word.startswith("-D") and f'"{SOURCE}' in word
+    } == {"paths.cpp", "source_directory.cpp"}

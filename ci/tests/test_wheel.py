@@ -56,8 +56,10 @@ def environment(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def assert_a_run_ends_in_a_report(environment: Path, tmp_path: Path) -> None:
     (tiny,) = environment.glob("lib/*/site-packages/mergewise/share/mergewise/configs/models/tiny.yaml")
-    (tmp_path / "c.yaml").write_text(f"{{name: c, workloads: [{{file: {tiny}}}], strategies: [single], ranks: [2], "
-                                     "compute: {mode: gemm}, iterations: {block: 1, max: 2}}")
+    (tmp_path / "c.yaml").write_text(
+        f"{{name: c, workloads: [{{file: {tiny}}}], strategies: [single], ranks: [2], "
+        "compute: {mode: gemm}, iterations: {block: 1, max: 2}}"
+    )
     (tmp_path / "link").symlink_to(environment / "bin/mergewise")
     assert output_of("env", "-iC", tmp_path, "./link", "run", "c").endswith("Report: out/c/report.html\n")
 
@@ -76,8 +78,9 @@ def run_notebook(source: object, shell: Callable[[str], object], cells: int = 3)
     return shown
 
 
-def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(environment: Path, tmp_path: Path,
-                                                             monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(
+    environment: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     need_gpu_module(SOURCE / "build/release/lib/mergewise_gpu.so")
     emulated = SOURCE / "build/release/emulated/lib/mergewise_gpu.so"
     if not emulated.exists():
@@ -91,9 +94,21 @@ def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(environment: Path, 
             return
         # A loaded machine needs a larger budget.
         command = command.replace("pip ", "python -m pip --disable-pip-version-check ").replace(
-            "mergewise selftest", f"mergewise selftest --budget 10m --python {NEW_TORCH_PYTHON}")
-        said.append(output_of("env", "-i", f"PATH={own}/bin:{os.defpath}", "PIP_NO_INDEX=1", "PTX_GPUS=1",
-                              "PTX_NCCL_VERSION=23007", "sh", "-c", command))
+            "mergewise selftest", f"mergewise selftest --budget 10m --python {NEW_TORCH_PYTHON}"
+        )
+        said.append(
+            output_of(
+                "env",
+                "-i",
+                f"PATH={own}/bin:{os.defpath}",
+                "PIP_NO_INDEX=1",
+                "PTX_GPUS=1",
+                "PTX_NCCL_VERSION=23007",
+                "sh",
+                "-c",
+                command,
+            )
+        )
         shutil.copy(emulated, next(own.glob("lib/*/site-packages/mergewise/lib")))
 
     (page,) = run_notebook(next(environment.parent.glob("*.whl")), shell)
@@ -137,18 +152,35 @@ def test_the_compression_hook_finds_its_library(environment: Path, tmp_path: Pat
     assert_the_hook_compresses(environment, tmp_path)
 
 
-@pytest.mark.parametrize(("framework", "ranks"), [
-    ("trainer", 2), ("hsdp", 2), pytest.param("hsdp", 4, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    ("framework", "ranks"), [("trainer", 2), ("hsdp", 2), pytest.param("hsdp", 4, marks=pytest.mark.nightly)]
+)
 def test_one_line_compresses_a_training(environment: Path, tmp_path: Path, framework: str, ranks: int) -> None:
     if not Path(NEW_TORCH_PYTHON).exists():
         skip_or_fail(f"there is no {NEW_TORCH_PYTHON} with PyTorch: run ci/setup.sh --tests")
     link_packages(environment, tmp_path)
     script = shutil.copy(SOURCE / f"examples/compress_with_{framework}.py", tmp_path)
-    said = output_of("env", "-iC", tmp_path, f"HOME={tmp_path}", "GLOO_SOCKET_IFNAME=lo", "HF_HUB_OFFLINE=1",
-                     "CUDA_VISIBLE_DEVICES=", NEW_TORCH_PYTHON, "-m", "torch.distributed.run", "--standalone",
-                     "--local-addr=127.0.0.1", f"--nproc-per-node={ranks}", script)
-    found = re.search(r"30 of 30 steps were compressed, to 0.2[56] of the bytes. The loss went from (\S+) to (\S+)\. "
-                      "The replicas are equal.", said)
+    said = output_of(
+        "env",
+        "-iC",
+        tmp_path,
+        f"HOME={tmp_path}",
+        "GLOO_SOCKET_IFNAME=lo",
+        "HF_HUB_OFFLINE=1",
+        "CUDA_VISIBLE_DEVICES=",
+        NEW_TORCH_PYTHON,
+        "-m",
+        "torch.distributed.run",
+        "--standalone",
+        "--local-addr=127.0.0.1",
+        f"--nproc-per-node={ranks}",
+        script,
+    )
+    found = re.search(
+        r"30 of 30 steps were compressed, to 0.2[56] of the bytes. The loss went from (\S+) to (\S+)\. "
+        "The replicas are equal.",
+        said,
+    )
     assert found and float(found[2]) < float(found[1]) / 1.5, said
 
 
@@ -159,8 +191,10 @@ def test_the_tag_covers_the_glibc_and_libstdcxx_that_the_files_need(environment:
     needs = output_of("objdump", "-p", package / "bin/mergewise", *package.glob("lib/**/*.so*"))
     # The glibc of the first distributions that came with each version of libstdc++.
     came_with = {"29": 34, "30": 35, "31": 39, "32": 39, "33": 39}
-    needed = max(*map(int, re.findall(r"GLIBC_2\.(\d+)", needs)),
-                 *(came_with.get(version, 0) for version in re.findall(r"GLIBCXX_3\.4\.(\d+)", needs)))
+    needed = max(
+        *map(int, re.findall(r"GLIBC_2\.(\d+)", needs)),
+        *(came_with.get(version, 0) for version in re.findall(r"GLIBCXX_3\.4\.(\d+)", needs)),
+    )
     assert int(tag) >= needed
     (info,) = environment.glob("lib/*/site-packages/mergewise-*.dist-info")
     assert f"Tag: py3-none-manylinux_2_{tag}_" in (info / "WHEEL").read_text()
@@ -183,8 +217,13 @@ def test_the_portable_build_names_the_tools_that_it_needs(repository, tmp_path: 
     (tmp_path / "bin").mkdir()
     for name in ("bash", "dirname", "mktemp", "realpath", "rm"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
-    done = subprocess.run([repository.root / "ci/wheel.sh", "--portable"], capture_output=True, text=True, check=False,
-                          env={"PATH": str(tmp_path / "bin")})
+    done = subprocess.run(
+        [repository.root / "ci/wheel.sh", "--portable"],
+        capture_output=True,
+        text=True,
+        check=False,
+        env={"PATH": str(tmp_path / "bin")},
+    )
     assert done.returncode == 1
     assert "needs micromamba, mamba or conda" in done.stderr
 
@@ -213,7 +252,9 @@ def test_both_distributions_say_the_same_of_the_modules() -> None:
     assert {SOURCE / name for name in whole["tool"]["scikit-build"]["wheel"]["packages"]} == packages
     assert set(modules["tool"]["setuptools"]["packages"]) == {
         ".".join(file.parent.relative_to(package.parent).parts)
-        for package in packages for file in package.rglob("__init__.py")}
+        for package in packages
+        for file in package.rglob("__init__.py")
+    }
 
 
 def test_the_sdist_has_every_source_of_the_wheel_and_no_link(tmp_path: Path) -> None:
@@ -222,7 +263,25 @@ def test_the_sdist_has_every_source_of_the_wheel_and_no_link(tmp_path: Path) -> 
     with tarfile.open(sdist) as archive:
         assert all(member.isfile() for member in archive)
         packed = {name.partition("/")[2] for name in archive.getnames()}
-    needed = output_of("git", "-C", SOURCE, "ls-files", "--", "bench", "ci/packaging", "cmake", "configs", "docs",
-                       "kernels", "python", "reports/mergewise_report", "reports/mergewise_track", "workloads",
-                       "CMakeLists.txt", "CHANGELOG.md", "LICENSE", "pyproject.toml").split()
+    needed = output_of(
+        "git",
+        "-C",
+        SOURCE,
+        "ls-files",
+        "--",
+        "bench",
+        "ci/packaging",
+        "cmake",
+        "configs",
+        "docs",
+        "kernels",
+        "python",
+        "reports/mergewise_report",
+        "reports/mergewise_track",
+        "workloads",
+        "CMakeLists.txt",
+        "CHANGELOG.md",
+        "LICENSE",
+        "pyproject.toml",
+    ).split()
     assert set(needed) <= packed

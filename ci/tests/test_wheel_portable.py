@@ -91,8 +91,10 @@ def test_it_multiplies_and_communicates_on_glibc_2_28(package: Path, tmp_path: P
             (copy / "lib" / file.name).symlink_to(file)
     output_of(CONDA / "bin/patchelf", "--set-interpreter", old / "ld-2.28.so", program)
     tiny = copy / "share/mergewise/configs/models/tiny.yaml"
-    (tmp_path / "c.yaml").write_text(f"{{name: c, workloads: [{{file: {tiny}}}], strategies: [single], ranks: [2], "
-                                     "compute: {mode: gemm}, iterations: {block: 1, max: 2}}")
+    (tmp_path / "c.yaml").write_text(
+        f"{{name: c, workloads: [{{file: {tiny}}}], strategies: [single], ranks: [2], "
+        "compute: {mode: gemm}, iterations: {block: 1, max: 2}}"
+    )
     output_of("env", "-iC", tmp_path, f"LD_LIBRARY_PATH={copy}/lib", program, "run", "c")
     assert (tmp_path / "out/c/result.json").is_file()
 
@@ -109,8 +111,10 @@ def compile_library(file: Path, source: str, *options: str) -> None:
 
 def test_it_has_real_code_from_the_v100_to_blackwell_and_ptx_for_later_gpus(package: Path) -> None:
     for name in ("mergewise_gpu.so", "libmergewise_compress_cuda.so"):
-        real, ptx = (set(re.findall(r"\.sm_(\d+)\.", output_of(CONDA / "bin/cuobjdump", kind, package / "lib" / name)))
-                     for kind in ("--list-elf", "--list-ptx"))
+        real, ptx = (
+            set(re.findall(r"\.sm_(\d+)\.", output_of(CONDA / "bin/cuobjdump", kind, package / "lib" / name)))
+            for kind in ("--list-elf", "--list-ptx")
+        )
         assert real == {"70", "75", "80", "86", "89", "90", "100", "120"} and ptx == {"90", "100"}
 
 
@@ -129,16 +133,33 @@ def libraries(environment: Path, tmp_path_factory: pytest.TempPathFactory) -> di
     return {"12": directory / "12", "13": directory / "13", "nccl": directory / "nvidia/nccl/lib"}
 
 
-@pytest.mark.parametrize(("installed", "driver", "gpu", "loaded"), [
-    ("12", 12000, 70, "12"), ("13", 13000, 75, "13"), ("13 12", 13000, 70, "12"), ("13 12", 12040, 90, "12"),
-    ("12 13", 13000, 120, "13"), ("13", 13000, 70, None), ("13", 12040, 80, None)])
+@pytest.mark.parametrize(
+    ("installed", "driver", "gpu", "loaded"),
+    [
+        ("12", 12000, 70, "12"),
+        ("13", 13000, 75, "13"),
+        ("13 12", 13000, 70, "12"),
+        ("13 12", 12040, 90, "12"),
+        ("12 13", 13000, 120, "13"),
+        ("13", 13000, 70, None),
+        ("13", 12040, 80, None),
+    ],
+)
 def test_it_loads_nccl_2_19_and_the_cublas_that_suits_the_gpu(
-        package: Path, libraries: dict[str, Path], tmp_path: Path, installed: str, driver: int, gpu: int,
-        loaded: str | None) -> None:
+    package: Path, libraries: dict[str, Path], tmp_path: Path, installed: str, driver: int, gpu: int, loaded: str | None
+) -> None:
     compile_library(tmp_path / "libcuda.so.1", DRIVER, f"-DVERSION={driver}", f"-DGPU={gpu}")
     path = ":".join(map(str, (tmp_path, *(libraries[name] for name in (*installed.split(), "nccl")))))
-    said = output_of("env", "-i", f"LD_LIBRARY_PATH={path}", "LD_DEBUG=libs", f"LD_DEBUG_OUTPUT={tmp_path}/log",
-                     package / "bin/mergewise", "list", "devices")
+    said = output_of(
+        "env",
+        "-i",
+        f"LD_LIBRARY_PATH={path}",
+        "LD_DEBUG=libs",
+        f"LD_DEBUG_OUTPUT={tmp_path}/log",
+        package / "bin/mergewise",
+        "list",
+        "devices",
+    )
     log = "".join(file.read_text() for file in tmp_path.glob("log*"))
     started = re.findall(r"calling init: (\S+/lib(?:cublas|nccl)\.so\S+)", log)
     cublas = [Path(file) for file in started if "libcublas" in file]
@@ -153,8 +174,10 @@ def test_it_loads_nccl_2_19_and_the_cublas_that_suits_the_gpu(
 
 def test_a_cublas_too_old_for_blackwell_is_named(package: Path, libraries: dict[str, Path], tmp_path: Path) -> None:
     compile_library(tmp_path / "libcuda.so.1", DRIVER, "-DVERSION=12080", "-DGPU=100")
-    compile_library(tmp_path / "libcublas.so.12",
-                    "int cublasGetProperty(int minor, int* value) { *value = minor ? 4 : 12; return 0; }")
+    compile_library(
+        tmp_path / "libcublas.so.12",
+        "int cublasGetProperty(int minor, int* value) { *value = minor ? 4 : 12; return 0; }",
+    )
     (tmp_path / "libnccl.so.2").symlink_to(libraries["nccl"] / "libnccl.so.2")
     assert "need cuBLAS 12.8 or later, found 12.4" in devices_of(package, tmp_path)
 
@@ -168,6 +191,16 @@ def test_every_library_has_a_license_text(package: Path) -> None:
     licenses = package / "share/licenses"
     assert (licenses / "gloo").is_file()
     (cudart,) = licenses.glob("cuda-cudart-static_linux-*")
-    for name in ("cli11", cudart.name, "fmt", "libgfortran5", "libhwloc", "libiconv", "libopenblas",
-                 "libxml2-16", "nlohmann_json", "yaml-cpp-static"):
+    for name in (
+        "cli11",
+        cudart.name,
+        "fmt",
+        "libgfortran5",
+        "libhwloc",
+        "libiconv",
+        "libopenblas",
+        "libxml2-16",
+        "nlohmann_json",
+        "yaml-cpp-static",
+    ):
         assert {file.name for file in (licenses / name).iterdir()} > {"PACKAGE"}, name

@@ -23,8 +23,9 @@ RESULT = SOURCE / "tests/golden/old_results/d3b4bf1/result.json"
 def clone(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A repository of the packages' files as they are now, committed or not."""
     root = tmp_path_factory.mktemp("clone")
-    for name in output_of("git", "-C", SOURCE, "ls-files", "-co", "--exclude-standard", "python", "reports",
-                          "ci/packaging", ":(glob)*").splitlines():
+    for name in output_of(
+        "git", "-C", SOURCE, "ls-files", "-co", "--exclude-standard", "python", "reports", "ci/packaging", ":(glob)*"
+    ).splitlines():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(SOURCE / name, root / name, follow_symlinks=False)
     for words in ("init", "add -A", "-c user.name=test -c user.email=test@example.org commit -m test"):
@@ -35,14 +36,34 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def install(directory: Path, *words: str | Path) -> Path:
     """Returns the directory of the commands."""
     python = make_environment(directory / "venv") / "bin/python"
-    output_of("env", "-u", "PYTHONPATH", "CXX=false", "CC=false", sys.executable, "-m", "pip", "--python", python,
-              "install", "--no-deps", *words)
+    output_of(
+        "env",
+        "-u",
+        "PYTHONPATH",
+        "CXX=false",
+        "CC=false",
+        sys.executable,
+        "-m",
+        "pip",
+        "--python",
+        python,
+        "install",
+        "--no-deps",
+        *words,
+    )
     return python.parent
 
 
 def run(program: Path, *words: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([program, *words], cwd=program.parents[2], capture_output=True, text=True, timeout=120,
-                          env={"PATH": str(program.parent), "COLUMNS": "400", **variables}, check=False)
+    return subprocess.run(
+        [program, *words],
+        cwd=program.parents[2],
+        capture_output=True,
+        text=True,
+        timeout=120,
+        env={"PATH": str(program.parent), "COLUMNS": "400", **variables},
+        check=False,
+    )
 
 
 @pytest.fixture(scope="module")

@@ -47,16 +47,31 @@ ALL_JOBS = {*PARTS, *workflow("nightly")["jobs"]} - {"due", "tests"}
 PASSED = [f"2\tsuccess\t{name}" for name in (*ALL_JOBS, "lint")]
 
 
-@pytest.mark.parametrize(("event", "weekly", "checks", "due"), [
-    ("schedule", "", [], ALL_JOBS), ("workflow_dispatch", "", PASSED, ALL_JOBS),
-    ("schedule", "", ["\t\tdue", "3\tskipped\tmicro", *PASSED, "1\tfailure\tarm"], set()),
-    ("schedule", "", ["3\tfailure\tnewest", "3\tcancelled\tmicro", *PASSED], {"newest", "micro"}),
-    ("schedule", "--weekly", PASSED, {"newest", "newest_torch", "cuda_torch", "aarch64"})])
+@pytest.mark.parametrize(
+    ("event", "weekly", "checks", "due"),
+    [
+        ("schedule", "", [], ALL_JOBS),
+        ("workflow_dispatch", "", PASSED, ALL_JOBS),
+        ("schedule", "", ["\t\tdue", "3\tskipped\tmicro", *PASSED, "1\tfailure\tarm"], set()),
+        ("schedule", "", ["3\tfailure\tnewest", "3\tcancelled\tmicro", *PASSED], {"newest", "micro"}),
+        ("schedule", "--weekly", PASSED, {"newest", "newest_torch", "cuda_torch", "aarch64"}),
+    ],
+)
 def test_a_night_runs_only_the_jobs_that_have_not_passed_on_its_commit(tmp_path, event, weekly, checks, due):
     script = 'gh() { printf %s "$CHECKS"; }\n' + workflow("nightly")["jobs"]["due"]["steps"][-1]["run"]
-    subprocess.run(["bash", "-ec", script], cwd=SOURCE, check=True, env=os.environ | {
-        "CHECKS": "\n".join(checks), "GITHUB_EVENT_NAME": event, "WEEKLY": weekly, "RUNNER_TEMP": str(tmp_path),
-        "GITHUB_OUTPUT": str(tmp_path / "output")})
+    subprocess.run(
+        ["bash", "-ec", script],
+        cwd=SOURCE,
+        check=True,
+        env=os.environ
+        | {
+            "CHECKS": "\n".join(checks),
+            "GITHUB_EVENT_NAME": event,
+            "WEEKLY": weekly,
+            "RUNNER_TEMP": str(tmp_path),
+            "GITHUB_OUTPUT": str(tmp_path / "output"),
+        },
+    )
     output = {name: json.loads(text) for name, text in re.findall(r"(\w+)=(.*)", (tmp_path / "output").read_text())}
     parts = set(PARTS) ^ {row["part"] for row in output["passed_parts"]}
     assert parts | (set(output["jobs"]) - {"tests"}) == due
@@ -66,8 +81,12 @@ def test_a_night_runs_only_the_jobs_that_have_not_passed_on_its_commit(tmp_path,
 @pytest.mark.parametrize(("message", "base"), [("Slower.", "HEAD~2"), ("Accept-Slowdown: it is exact now", "HEAD~1")])
 def test_a_commit_can_accept_slower_microbenchmarks(tmp_path, message, base):
     def git(*words, **variables):
-        return subprocess.check_output(["git", "-c", "user.name=ci", "-c", "user.email=ci@example.com", *words],
-                                       cwd=tmp_path, text=True, env=os.environ | variables).strip()
+        return subprocess.check_output(
+            ["git", "-c", "user.name=ci", "-c", "user.email=ci@example.com", *words],
+            cwd=tmp_path,
+            text=True,
+            env=os.environ | variables,
+        ).strip()
 
     script = tmp_path / "bench/micro/compare_commits.sh"
     script.parent.mkdir(parents=True)

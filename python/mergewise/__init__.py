@@ -35,8 +35,20 @@ if TYPE_CHECKING:
     )
 
 __version__ = "0.1.0"
-__all__ = ["BucketError", "CompressionError", "CompressionState", "DeferredUpdates", "MergewiseError", "Tuning",
-           "__version__", "compress_gradients", "compression", "defer_updates", "find_buckets", "tune"]
+__all__ = [
+    "BucketError",
+    "CompressionError",
+    "CompressionState",
+    "DeferredUpdates",
+    "MergewiseError",
+    "Tuning",
+    "__version__",
+    "compress_gradients",
+    "compression",
+    "defer_updates",
+    "find_buckets",
+    "tune",
+]
 
 if not TYPE_CHECKING:  # A type checker that saw this function would accept every misspelled name.
 

@@ -69,13 +69,18 @@ def _run_rank(rank: int, gpus: int, store: str) -> None:
         error = _train(rank, device)
         dist.barrier()
     except Exception as problem:  # Whatever goes wrong is this step's result.
-        print(f"\nselftest failed: PyTorch {torch.__version__}, rank {rank}: {problem}\n{traceback.format_exc()}",
-              flush=True)
+        print(
+            f"\nselftest failed: PyTorch {torch.__version__}, rank {rank}: {problem}\n{traceback.format_exc()}",
+            flush=True,
+        )
         os._exit(1)
     if rank == 0:
         where = ("the CPU", "one GPU", "two GPUs")[gpus]
-        print(f"\nselftest passed: PyTorch {torch.__version__} trained {STEPS} steps with int8 on {where} "
-              f"over {backend}, within {100 * error:.1f} % of the exact gradients", flush=True)
+        print(
+            f"\nselftest passed: PyTorch {torch.__version__} trained {STEPS} steps with int8 on {where} "
+            f"over {backend}, within {100 * error:.1f} % of the exact gradients",
+            flush=True,
+        )
 
 
 def main(gpus: int) -> int:
@@ -84,8 +89,12 @@ def main(gpus: int) -> int:
         return 0
     with tempfile.TemporaryDirectory() as directory:
         # Forking saves importing PyTorch again. It is safe because this process has not started CUDA.
-        ranks = [multiprocessing.get_context("fork").Process(target=_run_rank, args=(rank, gpus, f"{directory}/store"),
-                                                             daemon=True) for rank in range(RANKS)]
+        ranks = [
+            multiprocessing.get_context("fork").Process(
+                target=_run_rank, args=(rank, gpus, f"{directory}/store"), daemon=True
+            )
+            for rank in range(RANKS)
+        ]
         for process in ranks:
             process.start()
         while (running := [one.sentinel for one in ranks if one.is_alive()]) and not any(one.exitcode for one in ranks):

@@ -8,8 +8,22 @@ from importlib import import_module
 from mergewise_cli.command_line import fit_to_standard_error
 from mergewise_export import __version__
 
-_NEED_BINARY = ("run", "recommend", "check", "selftest", "calibrate", "simulate", "plan", "import", "reproduce",
-                "diagnose", "rank", "describe", "list", "completion")
+_NEED_BINARY = (
+    "run",
+    "recommend",
+    "check",
+    "selftest",
+    "calibrate",
+    "simulate",
+    "plan",
+    "import",
+    "reproduce",
+    "diagnose",
+    "rank",
+    "describe",
+    "list",
+    "completion",
+)
 _REMEDY = "install it with `pip install CLONE`, which compiles it, or name one in MERGEWISE_PROGRAM"
 _HELP = f"""usage: mergewise COMMAND [OPTIONS]
 

@@ -45,7 +45,7 @@ def wrap(text: str, width: int, first: str = "", indent: str = "") -> list[str]:
 
 def fit_line(line: str, width: int | None) -> str:
     """Wraps a line that is wider than `width`, with a hanging indent. Without a width it stays whole."""
-    indent = line[:len(line) - len(line.lstrip(" "))]
+    indent = line[: len(line) - len(line.lstrip(" "))]
     return "\n".join(wrap(line, width, indent, indent + "    ")) if width and len(line) > width else line
 
 
@@ -77,7 +77,8 @@ def _term(action: argparse.Action) -> str:
 
 def _entry(action: argparse.Action) -> tuple[str, str]:
     return _term(action), (action.help or "").replace("%%", "%") + " (required)" * (
-        action.required and bool(action.option_strings))
+        action.required and bool(action.option_strings)
+    )
 
 
 def _hint(word: str, choices: Sequence[str]) -> str:
@@ -101,8 +102,13 @@ class Parser(argparse.ArgumentParser):
         return [choice.dest for choice in below._choices_actions] if below else []
 
     def _shown(self, options: bool) -> list[argparse.Action]:
-        return [action for action in self._actions if action.help != argparse.SUPPRESS
-                and action is not self._subcommands() and bool(action.option_strings) == options]
+        return [
+            action
+            for action in self._actions
+            if action.help != argparse.SUPPRESS
+            and action is not self._subcommands()
+            and bool(action.option_strings) == options
+        ]
 
     def _synopsis(self) -> str:
         words = [self.prog, *["COMMAND"] * bool(self._subcommands()), "[OPTIONS]"]
@@ -157,10 +163,13 @@ class Parser(argparse.ArgumentParser):
         flags = {name: action for action in command._shown(options=True) for name in action.option_strings}
         option = flags.get(before[-1]) if before else None
         if word.startswith("--") and "=" in word:
-            prefix = word[:word.index("=") + 1]
+            prefix = word[: word.index("=") + 1]
             option = flags.get(prefix[:-1])
-        takes_value = option is not None and option.nargs != 0 and (option.nargs != "?" or bool(prefix)
-                                                                    or not word.startswith("-"))
+        takes_value = (
+            option is not None
+            and option.nargs != 0
+            and (option.nargs != "?" or bool(prefix) or not word.startswith("-"))
+        )
         if not takes_value and word.startswith("-"):
             return [name for name in flags if name.startswith(word)]
         if not takes_value and (names := command._command_names()):

@@ -30,8 +30,10 @@ def precision_context(torch: Any, arithmetic: str | None, device: Any, grad_dtyp
     on_gpu = device.type == "cuda"
     has_ampere = on_gpu and torch.cuda.get_device_capability(device)[0] >= 8
     if not has_ampere and (arithmetic == "tf32" or (arithmetic == "bf16" and on_gpu)):
-        raise UsageError(f"--arithmetic {arithmetic} needs an A100 or a later GPU, but {device} is none: "
-                         f"use {'fp16' if on_gpu else 'bf16'} or fp32")
+        raise UsageError(
+            f"--arithmetic {arithmetic} needs an A100 or a later GPU, but {device} is none: "
+            f"use {'fp16' if on_gpu else 'bf16'} or fp32"
+        )
     if arithmetic not in AUTOCAST:
         torch.backends.cuda.matmul.allow_tf32 = torch.backends.cudnn.allow_tf32 = arithmetic == "tf32"
         return contextlib.nullcontext
@@ -44,6 +46,8 @@ def precision_context(torch: Any, arithmetic: str | None, device: Any, grad_dtyp
     with autocast():
         is_cast = square.mm(square).dtype != torch.float32
     if not is_cast:
-        raise UsageError(f"--arithmetic {arithmetic}: torch {torch.__version__} has no such autocast on {device}: "
-                         "use another precision")
+        raise UsageError(
+            f"--arithmetic {arithmetic}: torch {torch.__version__} has no such autocast on {device}: "
+            "use another precision"
+        )
     return autocast

@@ -42,8 +42,10 @@ def answer(request: str, options: Namespace) -> int:
 
 def _record(options: Namespace) -> tuple[Path, list[Path]]:
     if options.model not in BUILT_IN and not os.path.isabs(options.model):
-        raise UsageError(f"{options.model} has no linear layers for LoRA apart from its classifier: leave that out, "
-                         f"or take one of {', '.join(BUILT_IN)}")
+        raise UsageError(
+            f"{options.model} has no linear layers for LoRA apart from its classifier: leave that out, "
+            f"or take one of {', '.join(BUILT_IN)}"
+        )
     source = find_source(options.model)
     classes: set[type] = set()
     document = shapes_command.record(options, source, lambda model: classes.update(map(type, model.modules())))
@@ -57,7 +59,8 @@ def _record(options: Namespace) -> tuple[Path, list[Path]]:
     except OSError as error:
         partial.unlink(missing_ok=True)
         raise UsageError(
-            f"{output} cannot be written ({error.strerror}): set MERGEWISE_CACHE to another directory") from error
+            f"{output} cannot be written ({error.strerror}): set MERGEWISE_CACHE to another directory"
+        ) from error
     versions = [Path(str(sys.modules[name].__file__)) for name in _MODULES_WITH_VERSIONS if name in sys.modules]
     return output, [*source.files, *versions, *_files_of(classes), *Path(__file__).parent.rglob("*.py")]
 

@@ -33,8 +33,11 @@ def library_source(options: Namespace) -> Source | None:
         return None
     _reject(options, ["grad_dtype"], "does not change shapes: give it to `mergewise simulate` or `run` instead")
     if is_factory or _has_own_inputs(options):
-        _reject(options, ["sequence_length", "image_size"],
-                "sizes the default inputs of a config: give the size by --inputs or --input-shape")
+        _reject(
+            options,
+            ["sequence_length", "image_size"],
+            "sizes the default inputs of a config: give the size by --inputs or --input-shape",
+        )
     if is_factory:
         return None
     _reject(options, ["kwargs"], "is for a factory: change a copy of the config instead")
@@ -57,8 +60,9 @@ def export(options: Namespace, source: Source | None, output: str) -> tuple[str,
     return text, lambda path: _summary(document, path)
 
 
-def record(options: Namespace, source: Source | None,
-           on_built: Callable[[Any], None] = lambda _: None) -> dict[str, Any]:
+def record(
+    options: Namespace, source: Source | None, on_built: Callable[[Any], None] = lambda _: None
+) -> dict[str, Any]:
     """Returns the model file's document. If none of a config's default inputs work, the first error counts."""
     adapted = options.lora or (source and source.adapter)
     hub.forbid_remote_code()
@@ -69,6 +73,7 @@ def record(options: Namespace, source: Source | None,
     device = options.device and str(training.choose_device(torch, options.device))
     errors = []
     for job, inputs in attempts(options, source):
+
         def build(job: Job = job) -> Any:
             on_built(model := job.build())
             return model
@@ -76,10 +81,18 @@ def record(options: Namespace, source: Source | None,
         torch.manual_seed(1)
         try:
             return record_shapes(
-                build, inputs.make, name=model_name(options, source), batch=options.batch or 1, device=device,
-                loss=training.find("--loss", options.loss) if options.loss else job.loss, library=job.library,
-                sequence_length=inputs.sequence_length, assumptions=[*inputs.assumptions, *job.assumptions],
-                layer_drop=job.layer_drop, architecture=job.architecture)
+                build,
+                inputs.make,
+                name=model_name(options, source),
+                batch=options.batch or 1,
+                device=device,
+                loss=training.find("--loss", options.loss) if options.loss else job.loss,
+                library=job.library,
+                sequence_length=inputs.sequence_length,
+                assumptions=[*inputs.assumptions, *job.assumptions],
+                layer_drop=job.layer_drop,
+                architecture=job.architecture,
+            )
         except ExportError as error:
             errors.append(error)
     if source is None or _has_own_inputs(options):

@@ -18,10 +18,19 @@ if TYPE_CHECKING:
     from mergewise_torch.compressing.state import CompressionState
 
 
-def tune(model: torch.nn.Module, steps: int = 100, strategy: str | None = None, *, compress: str | None = None,
-         resume: str | os.PathLike[str] | None = None, process_group: dist.ProcessGroup | None = None,
-         scaler: torch.amp.GradScaler | None = None, start: int = 0, apart: bool = False,
-         **options: Any) -> Tuning:
+def tune(
+    model: torch.nn.Module,
+    steps: int = 100,
+    strategy: str | None = None,
+    *,
+    compress: str | None = None,
+    resume: str | os.PathLike[str] | None = None,
+    process_group: dist.ProcessGroup | None = None,
+    scaler: torch.amp.GradScaler | None = None,
+    start: int = 0,
+    apart: bool = False,
+    **options: Any,
+) -> Tuning:
     """Finds the fastest buckets for the DistributedDataParallel (DDP) that trains a model, and continues with them.
 
         tuning = mergewise.tune(model)
@@ -82,13 +91,23 @@ def tune(model: torch.nn.Module, steps: int = 100, strategy: str | None = None, 
 
     if apart is not False:
         options["apart"] = apart
-    return start_tuning(model, steps, strategy, compress, resume, process_group=process_group, scaler=scaler,
-                        start=start, **options)
+    return start_tuning(
+        model, steps, strategy, compress, resume, process_group=process_group, scaler=scaler, start=start, **options
+    )
 
 
-def compress_gradients(model: torch.nn.Module, spec: str = "int8", *, resume: str | os.PathLike[str] | None = None,
-                       process_group: dist.ProcessGroup | None = None, scaler: torch.amp.GradScaler | None = None,
-                       start: int = 0, apart: bool = False, as_optimizer: bool = False, **options: object) -> Tuning:
+def compress_gradients(
+    model: torch.nn.Module,
+    spec: str = "int8",
+    *,
+    resume: str | os.PathLike[str] | None = None,
+    process_group: dist.ProcessGroup | None = None,
+    scaler: torch.amp.GradScaler | None = None,
+    start: int = 0,
+    apart: bool = False,
+    as_optimizer: bool = False,
+    **options: object,
+) -> Tuning:
     """Compresses a model's gradients under DistributedDataParallel (DDP), or between the replicas of FSDP2.
 
         mergewise.compress_gradients(model, "int8")
@@ -143,12 +162,16 @@ def compress_gradients(model: torch.nn.Module, spec: str = "int8", *, resume: st
     require_torch("compress_gradients")
     from mergewise_torch.policies.always import start_compressing
 
-    return start_compressing(model, spec, resume, process_group, scaler, start, as_optimizer,
-                             {"apart": apart, **options})
+    return start_compressing(
+        model, spec, resume, process_group, scaler, start, as_optimizer, {"apart": apart, **options}
+    )
 
 
-def defer_updates(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer],
-                  plan: str | os.PathLike[str] | dict[str, Any] | None = None) -> DeferredUpdates:
+def defer_updates(
+    model: torch.nn.Module,
+    optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer],
+    plan: str | os.PathLike[str] | dict[str, Any] | None = None,
+) -> DeferredUpdates:
     """Overlaps half of DistributedDataParallel's (DDP's) communication with the next forward pass. It is experimental.
 
         deferred = mergewise.defer_updates(model, optimizer, plan="plan.json")
@@ -188,8 +211,9 @@ def defer_updates(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Seq
     return start_deferring(model, optimizer, plan)
 
 
-def find_buckets(model: torch.nn.Module, step: Callable[[torch.nn.Module], object], budget: float = 60,
-                 **ddp_arguments: Any) -> dict[str, Any]:
+def find_buckets(
+    model: torch.nn.Module, step: Callable[[torch.nn.Module], object], budget: float = 60, **ddp_arguments: Any
+) -> dict[str, Any]:
     """Measures a training step before training starts, and returns the fastest buckets for DistributedDataParallel.
 
         ddp = DistributedDataParallel(model, **mergewise.find_buckets(model, step))
@@ -243,9 +267,17 @@ def find_buckets(model: torch.nn.Module, step: Callable[[torch.nn.Module], objec
         return search_before_training(model, step, budget, ddp_arguments)
 
 
-def compression(model: torch.nn.Module, spec: str, *, process_group: dist.ProcessGroup | None = None,
-                scaler: torch.amp.GradScaler | None = None, start: int = 0, apart: bool = False,
-                as_optimizer: bool = False, **options: object) -> tuple[CompressionState, Callable[..., Any]]:
+def compression(
+    model: torch.nn.Module,
+    spec: str,
+    *,
+    process_group: dist.ProcessGroup | None = None,
+    scaler: torch.amp.GradScaler | None = None,
+    start: int = 0,
+    apart: bool = False,
+    as_optimizer: bool = False,
+    **options: object,
+) -> tuple[CompressionState, Callable[..., Any]]:
     """Makes a communication hook for DistributedDataParallel (DDP) that compresses the gradients.
 
         ddp.register_comm_hook(*mergewise.compression(model, "topk", density=0.01))
@@ -309,5 +341,7 @@ def require_torch(name: str) -> None:
     except ModuleNotFoundError as error:
         if error.name != "torch":
             raise
-        raise TorchMissingError(f"{name} needs PyTorch, which is not installed in this environment: run "
-                                "`pip install torch`, or install Mergewise with its extra `torch`") from None
+        raise TorchMissingError(
+            f"{name} needs PyTorch, which is not installed in this environment: run "
+            "`pip install torch`, or install Mergewise with its extra `torch`"
+        ) from None

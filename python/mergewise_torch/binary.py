@@ -17,9 +17,13 @@ def find_binary() -> str | None:
     if named := os.environ.get("MERGEWISE_PROGRAM"):
         return next(binaries_at([named]), None)
     modules = Path(__file__).resolve().parents[1]
-    places: list[str | Path] = [modules / IN_WHEEL, modules.parent / "build/release/bin/mergewise",
-                                Path(sys.executable).with_name("mergewise"), "mergewise",
-                                modules.parent / "build/bin/mergewise"]
+    places: list[str | Path] = [
+        modules / IN_WHEEL,
+        modules.parent / "build/release/bin/mergewise",
+        Path(sys.executable).with_name("mergewise"),
+        "mergewise",
+        modules.parent / "build/bin/mergewise",
+    ]
     return next(binaries_at(places), None)
 
 

@@ -34,8 +34,13 @@ def outside_the_pass(modes: int) -> Iterator[None]:
             set_state(None)
         while dispatch_modes() > modes:
             stack.enter_context(_python_dispatch._pop_mode_temporarily())
-        with (torch._C.DisableTorchFunction(), torch._C._DisableFuncTorch(), torch.inference_mode(False),
-              torch.no_grad(), torch._C._DisableAutocast()):
+        with (
+            torch._C.DisableTorchFunction(),
+            torch._C._DisableFuncTorch(),
+            torch.inference_mode(False),
+            torch.no_grad(),
+            torch._C._DisableAutocast(),
+        ):
             yield
 
 
@@ -45,8 +50,11 @@ def viewed(tensors: Sequence[torch.Tensor], in_buckets: bool = False) -> set[int
     Gradients are `in_buckets` with gradient_as_bucket_view, where DDP has the bucket and a second view of each.
     """
     storages = [tensor.untyped_storage()._cdata for tensor in tensors]
-    shared = {storage for storage, ours in Counter(storages).items()  # Python's object of the storage counts too.
-              if torch._C._storage_Use_Count(storage) > (1 + in_buckets) * (ours + 1)}
+    shared = {
+        storage
+        for storage, ours in Counter(storages).items()  # Python's object of the storage counts too.
+        if torch._C._storage_Use_Count(storage) > (1 + in_buckets) * (ours + 1)
+    }
     return {id(tensor) for tensor, storage in zip(tensors, storages, strict=True) if storage in shared}
 
 

@@ -36,8 +36,9 @@ def watch_roots(observer: RootObserver, model: nn.Module) -> None:
     if observer not in _observers:
         _patch_fsdp()
         _observers.add(observer)
-        states = [cast(Any, module)._get_fsdp_state() for module in model.modules()
-                  if hasattr(module, "_get_fsdp_state")]
+        states = [
+            cast(Any, module)._get_fsdp_state() for module in model.modules() if hasattr(module, "_get_fsdp_state")
+        ]
         for root in dict.fromkeys(other for state in states for other in state._state_ctx.all_states if other._is_root):
             _announce(root, observer)
 
@@ -45,10 +46,15 @@ def watch_roots(observer: RootObserver, model: nn.Module) -> None:
 @functools.cache
 def _patch_fsdp() -> None:
     """fully_shard() changes a module in place, and calls none of PyTorch's global hooks."""
-    groups, states = (importlib.import_module(f"torch.distributed.fsdp._fully_shard.{name}")
-                      for name in ("_fsdp_param_group", "_fsdp_state"))
-    shard, initialize, reduce = (groups.FSDPParamGroup.__init__, states.FSDPState._init_shared_state,
-                                 groups.foreach_reduce)
+    groups, states = (
+        importlib.import_module(f"torch.distributed.fsdp._fully_shard.{name}")
+        for name in ("_fsdp_param_group", "_fsdp_state")
+    )
+    shard, initialize, reduce = (
+        groups.FSDPParamGroup.__init__,
+        states.FSDPState._init_shared_state,
+        groups.foreach_reduce,
+    )
 
     @functools.wraps(shard)
     def shard_and_tell(*arguments: Any, **named: Any) -> None:
@@ -118,7 +124,8 @@ class Unit:
     @property
     def has_custom_all_reduce(self) -> bool:
         return hasattr(self._group, "_all_reduce_comm") and (
-            type(self._group._all_reduce_comm).__name__ != "DefaultAllReduce")
+            type(self._group._all_reduce_comm).__name__ != "DefaultAllReduce"
+        )
 
     @property
     def all_reduces(self) -> bool:
@@ -130,7 +137,8 @@ class Unit:
         """Reports what FSDP puts into the buffer of its reduction, just before it does."""
         indices = {id(entry): index for index, entry in enumerate(self._group.fsdp_params)}
         _running.note = lambda entries: report(
-            tuple((indices[id(entry)], entry.padded_sharded_param_size.numel()) for entry in entries))
+            tuple((indices[id(entry)], entry.padded_sharded_param_size.numel()) for entry in entries)
+        )
         try:
             yield
         finally:
@@ -139,8 +147,11 @@ class Unit:
     @contextlib.contextmanager
     def all_reduce_replaced(self, all_reduce: AllReduce) -> Iterator[None]:
         """Only FSDP's own all-reduce changes. A custom reduce-scatter and an all-reduce hook run as they did."""
-        holder, name = ((self._group, "_all_reduce_comm") if hasattr(self._group, "_all_reduce_comm") else
-                        (self._group.mesh_info, "replicate_process_group"))
+        holder, name = (
+            (self._group, "_all_reduce_comm")
+            if hasattr(self._group, "_all_reduce_comm")
+            else (self._group.mesh_info, "replicate_process_group")
+        )
         original = getattr(holder, name)
         setattr(holder, name, _StandIn(self.replicas, all_reduce))
         try:
@@ -158,8 +169,9 @@ class _StandIn:
     def __init__(self, group: dist.ProcessGroup | None, all_reduce: AllReduce) -> None:
         self._group, self._all_reduce = group, all_reduce
 
-    def __call__(self, tensor: torch.Tensor, group: object, op: dist.ReduceOp.RedOpType,
-                 async_op: bool = False) -> None:
+    def __call__(
+        self, tensor: torch.Tensor, group: object, op: dist.ReduceOp.RedOpType, async_op: bool = False
+    ) -> None:
         self._all_reduce(tensor, op)
 
     def allreduce(self, tensors: list[torch.Tensor], options: Any) -> None:

@@ -63,5 +63,6 @@ class GlobalHook:
 # arguments. A parent's constructor may still be running.
 REGISTRATIONS = GlobalHook(lambda hook: nn.modules.module.register_module_module_registration_hook(hook))
 FORWARD_PASSES = GlobalHook(
-    lambda hook: nn.modules.module.register_module_forward_pre_hook(torch.compiler.disable(hook)))
+    lambda hook: nn.modules.module.register_module_forward_pre_hook(torch.compiler.disable(hook))
+)
 OPTIMIZER_STEPS = GlobalHook(lambda hook: internals.hook_after_steps(torch.compiler.disable(hook)))

@@ -57,13 +57,20 @@ def require_room(gpu: torch.device, peak: int, own: int, of_nccl: int, user: str
     # Small buffers take little of the room for a larger batch, so they need no large reserve.
     reserve = min(RESERVE * peak, own + of_nccl + SEGMENT_BYTES) if own else 0
     if peak + own + reserve > limit_of(gpu, of_nccl):
-        remedy = (f"set NCCL_MAX_P2P_NCHANNELS=2 to make NCCL's part of {of_nccl / 2**20:.0f} MiB smaller, or "
-                  if of_nccl else "")
-        raise MemoryError(f"{user} needs up to {(own + of_nccl + reserve) / 2**20:.0f} MiB of GPU memory, and "
-                          f"only {max(limit_of(gpu) - peak, 0) / 2**20:.0f} MiB are free at the step's peak: "
-                          f"{remedy}use a smaller batch")
+        remedy = (
+            f"set NCCL_MAX_P2P_NCHANNELS=2 to make NCCL's part of {of_nccl / 2**20:.0f} MiB smaller, or "
+            if of_nccl
+            else ""
+        )
+        raise MemoryError(
+            f"{user} needs up to {(own + of_nccl + reserve) / 2**20:.0f} MiB of GPU memory, and "
+            f"only {max(limit_of(gpu) - peak, 0) / 2**20:.0f} MiB are free at the step's peak: "
+            f"{remedy}use a smaller batch"
+        )
     if torch.cuda.mem_get_info(gpu)[0] < of_nccl:
         torch.cuda.empty_cache()
         if (free := torch.cuda.mem_get_info(gpu)[0]) < of_nccl:
-            raise MemoryError(f"NCCL's buffers for the exchange take up to {of_nccl / 2**20:.0f} MiB, and only "
-                              f"{free / 2**20:.0f} MiB are free: set NCCL_MAX_P2P_NCHANNELS=2 to make them smaller")
+            raise MemoryError(
+                f"NCCL's buffers for the exchange take up to {of_nccl / 2**20:.0f} MiB, and only "
+                f"{free / 2**20:.0f} MiB are free: set NCCL_MAX_P2P_NCHANNELS=2 to make them smaller"
+            )

@@ -140,13 +140,19 @@ def unwrapped(model: nn.Module) -> nn.Module:
 
 def parameters_by_name(module: nn.Module) -> dict[str, nn.Parameter]:
     """Returns the parameters under their names without the parts that torch.compile() adds."""
-    return {".".join(part for part in name.split(".") if part != "_orig_mod"): parameter
-            for name, parameter in module.named_parameters()}
+    return {
+        ".".join(part for part in name.split(".") if part != "_orig_mod"): parameter
+        for name, parameter in module.named_parameters()
+    }
 
 
 def has_compiled_part(model: nn.Module) -> bool:
-    return any(hasattr(module, "_orig_mod") or getattr(module, "_compiled_call_impl", None)
-               or hasattr(vars(module).get("forward"), "_torchdynamo_orig_callable") for module in model.modules())
+    return any(
+        hasattr(module, "_orig_mod")
+        or getattr(module, "_compiled_call_impl", None)
+        or hasattr(vars(module).get("forward"), "_torchdynamo_orig_callable")
+        for module in model.modules()
+    )
 
 
 def forget_compiled_graphs() -> None:
@@ -270,7 +276,12 @@ def hook_forward(module: nn.Module, hook: Callable[..., None], after: bool = Fal
     handle = module.register_forward_hook(hook) if after else module.register_forward_pre_hook(hook)
     # Both pickle and copy look for this method on the object before they look at its class.
     hooks.__reduce_ex__ = lambda _: (
-        type(hooks), (), None, None, iter([item for item in hooks.items() if item[0] != handle.id]))
+        type(hooks),
+        (),
+        None,
+        None,
+        iter([item for item in hooks.items() if item[0] != handle.id]),
+    )
 
     def remove() -> None:
         handle.remove()
@@ -289,7 +300,12 @@ def tell_before_load(module: nn.Module, watcher: LoadWatcher) -> None:
     if "mergewise" not in hooks:
         hooks["mergewise"] = _LoadWatchers()
         hooks.__reduce_ex__ = lambda _: (
-            type(hooks), (), None, None, iter([item for item in hooks.items() if item[0] != "mergewise"]))
+            type(hooks),
+            (),
+            None,
+            None,
+            iter([item for item in hooks.items() if item[0] != "mergewise"]),
+        )
     hooks["mergewise"].watchers.add(watcher)
 
 
@@ -326,10 +342,12 @@ def comm_hooks_of(ddp: DistributedDataParallel) -> list[tuple[Callable[..., obje
 
 def bypasses_buckets(ddp: DistributedDataParallel) -> str:
     """Returns the setting that makes this DDP reduce gradients outside its reducer's buckets, or ""."""
-    found = {"mixed_precision": ddp.mixed_precision is not None,
-             "delay_all_reduce_named_params": delays_all_reduce(ddp),
-             "the Python reducer of torch.compile": ddp._use_python_reducer,
-             "tensor parallelism": any(hasattr(parameter, "_st_info") for parameter in ddp._module_parameters)}
+    found = {
+        "mixed_precision": ddp.mixed_precision is not None,
+        "delay_all_reduce_named_params": delays_all_reduce(ddp),
+        "the Python reducer of torch.compile": ddp._use_python_reducer,
+        "tensor parallelism": any(hasattr(parameter, "_st_info") for parameter in ddp._module_parameters),
+    }
     return next((name for name, is_set in found.items() if is_set), "")
 
 
@@ -364,8 +382,10 @@ def hides_tensors(output: object) -> str:
     if found is None or isinstance(found, torch.Tensor):
         return ""
     kind = "dataclass" if dataclasses.is_dataclass(found) else "object"
-    return (f"with static_graph=True DDP never reduces a model that returns the {kind} {type(found).__name__}, in "
-            "which it finds no tensor: return a tuple or a dict, or leave out static_graph")
+    return (
+        f"with static_graph=True DDP never reduces a model that returns the {kind} {type(found).__name__}, in "
+        "which it finds no tensor: return a tuple or a dict, or leave out static_graph"
+    )
 
 
 def is_reducing(ddp: DistributedDataParallel) -> bool:
@@ -411,15 +431,17 @@ def has_rebuilt_buckets(ddp: DistributedDataParallel) -> bool:
     return bool(ddp._has_rebuilt_buckets)
 
 
-def buckets_after_rebuild(ddp: DistributedDataParallel, parameters: list[nn.Parameter], sparse: list[bool],
-                          caps_mb: list[float]) -> list[list[int]]:
+def buckets_after_rebuild(
+    ddp: DistributedDataParallel, parameters: list[nn.Parameter], sparse: list[bool], caps_mb: list[float]
+) -> list[list[int]]:
     """Predicts DDP's rebuilt buckets, as indices into `parameters`, if the gradients become ready in that order.
 
     `caps_mb` replaces the DDP's caps unless it is empty.
     """
     first = dist._DEFAULT_FIRST_BUCKET_BYTES if getattr(ddp, "bucket_bytes_cap_default", True) else ddp.bucket_bytes_cap
-    limits = ([int(cap * 2**20) for cap in caps_mb]
-              or list(getattr(ddp, "bucket_bytes_cap_list", None) or [first, ddp.bucket_bytes_cap]))
+    limits = [int(cap * 2**20) for cap in caps_mb] or list(
+        getattr(ddp, "bucket_bytes_cap_list", None) or [first, ddp.bucket_bytes_cap]
+    )
     return list(dist._compute_bucket_assignment_by_size([*parameters], limits, sparse, [*range(len(sparse))])[0])
 
 
@@ -430,8 +452,10 @@ def compilations() -> int:
 
 
 def uses_compiled_autograd() -> bool:
-    return bool(getattr(sys.modules.get("torch._dynamo.config"), "compiled_autograd", False)
-                or getattr(sys.modules.get("torch._dynamo.compiled_autograd"), "compiled_autograd_enabled", False))
+    return bool(
+        getattr(sys.modules.get("torch._dynamo.config"), "compiled_autograd", False)
+        or getattr(sys.modules.get("torch._dynamo.compiled_autograd"), "compiled_autograd_enabled", False)
+    )
 
 
 def has_hidden_forward_hook(module: nn.Module) -> bool:

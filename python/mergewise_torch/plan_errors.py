@@ -27,8 +27,9 @@ def prefix_hint(unknown: Sequence[str], names: Collection[str]) -> str:
     return ""
 
 
-def missing_grad_message(missing: Sequence[str], planned: Mapping[str, Any], present: Mapping[str, Any],
-                ever_used: Collection[str]) -> str:
+def missing_grad_message(
+    missing: Sequence[str], planned: Mapping[str, Any], present: Mapping[str, Any], ever_used: Collection[str]
+) -> str:
     """Explains why the `missing` parameters got no gradient, and how to fix that.
 
     `planned` has the parameters with hooks, and `present` has the model's current parameters. Both are keyed by name.
@@ -44,8 +45,10 @@ def missing_grad_message(missing: Sequence[str], planned: Mapping[str, Any], pre
         elif name in ever_used:
             advice = "they are used now and then, but the plan waits for them always: add 0 * p.sum() to the loss"
         else:
-            advice = ("if they are never used, freeze them (requires_grad_(False)) and plan without them, "
-                      "else add 0 * p.sum() to the loss")
+            advice = (
+                "if they are never used, freeze them (requires_grad_(False)) and plan without them, "
+                "else add 0 * p.sum() to the loss"
+            )
         by_advice.setdefault(advice, []).append(name)
     causes = "; ".join(f"{listed(names)}; {advice}" for advice, names in by_advice.items())
     return f"{len(missing)} of {len(planned)} parameters got no gradient in this backward pass: {causes}"

@@ -59,8 +59,13 @@ def thawed(parameters: Iterable[nn.Parameter]) -> contextlib.AbstractContextMana
 def as_constructed(ddp: DistributedDataParallel) -> contextlib.AbstractContextManager[None]:
     """Inside the block, the parameters of a remembered DDP are frozen as they were when it was made."""
     ids = _trained_ids.get(ddp)
-    return _toggled([parameter for parameter in ddp.module.parameters()
-                     if ids is not None and parameter.is_leaf and parameter.requires_grad != (id(parameter) in ids)])
+    return _toggled(
+        [
+            parameter
+            for parameter in ddp.module.parameters()
+            if ids is not None and parameter.is_leaf and parameter.requires_grad != (id(parameter) in ids)
+        ]
+    )
 
 
 def parameters_of(ddp: DistributedDataParallel) -> list[nn.Parameter]:

@@ -86,16 +86,24 @@ class SpareReducer:
     # `bucket_bytes_cap` stays the user's, because torch.compile splits its graphs by it.
     CAPS = ("_bucket_config", "bucket_bytes_cap_list", "bucket_bytes_cap_default")
 
-    def __init__(self, ddp: DistributedDataParallel, caps_mb: list[float] | dict[str, Any],
-                 comm_hook: CommHook | None = None) -> None:
+    def __init__(
+        self, ddp: DistributedDataParallel, caps_mb: list[float] | dict[str, Any], comm_hook: CommHook | None = None
+    ) -> None:
         """`caps_mb` is a list of caps, or what bucket_settings() returned.
 
         `comm_hook` is a state and a hook for this reducer alone. Without it, the reducer uses the DDP's hooks.
         """
         twin: Any = object.__new__(type(ddp))
         self._twin = twin
-        vars(twin).update(vars(ddp), reducer=None, logger=None, _comm_hooks=[], _has_rebuilt_buckets=False,
-                          _static_graph_delay_allreduce_enqueued=False, static_graph=False)
+        vars(twin).update(
+            vars(ddp),
+            reducer=None,
+            logger=None,
+            _comm_hooks=[],
+            _has_rebuilt_buckets=False,
+            _static_graph_delay_allreduce_enqueued=False,
+            static_graph=False,
+        )
         if isinstance(caps_mb, dict):
             vars(twin).update(caps_mb)
         else:

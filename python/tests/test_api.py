@@ -17,8 +17,14 @@ import tomllib
 from mergewise_torch import output
 
 ROOT = Path(__file__).resolve().parents[2]
-FUNCTIONS = [mergewise.tune, mergewise.compress_gradients, mergewise.find_buckets, mergewise.compression,
-             mergewise.defer_updates, mergewise_torch.load_plan]
+FUNCTIONS = [
+    mergewise.tune,
+    mergewise.compress_gradients,
+    mergewise.find_buckets,
+    mergewise.compression,
+    mergewise.defer_updates,
+    mergewise_torch.load_plan,
+]
 
 
 @pytest.fixture(autouse=True)
@@ -43,8 +49,18 @@ def test_importing_never_imports_torch(tmp_path, directory):
     subprocess.run([sys.executable, "-BSc", code], cwd=tmp_path, env={"PYTHONPATH": str(ROOT / directory)}, check=True)
 
 
-@pytest.mark.parametrize("name", ["tune", "compress_gradients", "find_buckets", "compression", "CompressionState",
-                                  "MergedAllReduce", "defer_updates"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "tune",
+        "compress_gradients",
+        "find_buckets",
+        "compression",
+        "CompressionState",
+        "MergedAllReduce",
+        "defer_updates",
+    ],
+)
 def test_a_call_without_pytorch_says_how_to_get_it(name):
     with pytest.raises(ImportError, match=f"{name} needs PyTorch.*pip install torch"):
         getattr(mergewise_torch, name)(object(), 1)
@@ -56,19 +72,31 @@ def test_a_public_function_documents_every_parameter(function):
     assert re.findall(r"^    \**(\w+): ", arguments, re.MULTILINE) == list(inspect.signature(function).parameters)
 
 
-@pytest.mark.parametrize(("name", "base"), [("BucketError", RuntimeError), ("CompressionError", RuntimeError),
-                                            ("PlanError", ValueError), ("UnusedParameterError", RuntimeError)])
+@pytest.mark.parametrize(
+    ("name", "base"),
+    [
+        ("BucketError", RuntimeError),
+        ("CompressionError", RuntimeError),
+        ("PlanError", ValueError),
+        ("UnusedParameterError", RuntimeError),
+    ],
+)
 def test_our_errors_share_a_base_and_keep_their_own(name, base):
     assert {mergewise.MergewiseError, base} <= set(getattr(mergewise_torch, name).__mro__)
 
 
 def test_every_copy_of_the_version_is_that_of_cmake():
     version = re.search(r"project\(mergewise VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
-    projects = [tomllib.loads((ROOT / name).read_text())["project"]
-                for name in ("pyproject.toml", "reports/pyproject.toml")]
+    projects = [
+        tomllib.loads((ROOT / name).read_text())["project"] for name in ("pyproject.toml", "reports/pyproject.toml")
+    ]
     newest_release = re.search(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)[1]
-    assert {mergewise.__version__, mergewise_export.__version__, newest_release,
-            *(project["version"] for project in projects)} == {version}
+    assert {
+        mergewise.__version__,
+        mergewise_export.__version__,
+        newest_release,
+        *(project["version"] for project in projects),
+    } == {version}
 
 
 @pytest.fixture

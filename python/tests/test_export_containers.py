@@ -19,12 +19,24 @@ def first_and_nightly(first, *others):
 
 
 def run(model, inputs, *arguments):
-    return export("--model", f"export_containers:{model}", "--inputs", f"export_containers:{inputs}", "--batch", 2,
-                  "--passes", 1, "-o", "-", *arguments)
+    return export(
+        "--model",
+        f"export_containers:{model}",
+        "--inputs",
+        f"export_containers:{inputs}",
+        "--batch",
+        2,
+        "--passes",
+        1,
+        "-o",
+        "-",
+        *arguments,
+    )
 
 
 @pytest.mark.parametrize(
-    "inputs", first_and_nightly("lists", "tensors", "read_only", "arrays", "array_for_each_sample"))
+    "inputs", first_and_nightly("lists", "tensors", "read_only", "arrays", "array_for_each_sample")
+)
 def test_any_mapping_gives_the_keywords(inputs):
     done = run("Tokens", inputs)
     assert done.returncode == 0, done.stderr
@@ -39,7 +51,8 @@ def test_texts_that_were_not_padded_are_named():
 
 
 @pytest.mark.parametrize(
-    "kind", first_and_nightly("dataclass", "object", "mapping", "mapping_with_loss", "loss_of_each_sample", "nested"))
+    "kind", first_and_nightly("dataclass", "object", "mapping", "mapping_with_loss", "loss_of_each_sample", "nested")
+)
 def test_the_loss_is_made_of_any_output_but_not_of_its_caches(kind):
     done = run("Returns", "tensors", "--kwargs", json.dumps({"kind": kind}))
     assert done.returncode == 0, done.stderr
@@ -52,5 +65,6 @@ def test_nested_inputs_reach_the_device_and_keep_their_types():
         f"import sys, torch; sys.path.insert(0, {str(TESTS)!r})\n"
         "from mergewise_export.training import user_inputs\n"
         "(pair,) = user_inputs(torch, 'export_containers:nested', 2, torch.device('meta'))\n"
-        "print(pair.first.input_ids.device, pair.second.logits.device)")
+        "print(pair.first.input_ids.device, pair.second.logits.device)"
+    )
     assert printed == "meta meta\n"

@@ -13,14 +13,19 @@ PYTHON = Path(__file__).resolve().parents[1]
 
 def run_copy(directory, package, *arguments):
     shutil.copytree(PYTHON / package, directory / package, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
-    return subprocess.run([sys.executable, "-BES", *arguments], cwd=directory, capture_output=True, text=True,
-                          check=False)
+    return subprocess.run(
+        [sys.executable, "-BES", *arguments], cwd=directory, capture_output=True, text=True, check=False
+    )
 
 
-@pytest.mark.parametrize(("words", "code", "said"), [
-    ("--help", 0, "--model MODULE:FACTORY"),
-    ("--model my:build", 2, "required: --batch"),
-    ("--model my:build --batch 2", 2, "mergewise-export: ")])
+@pytest.mark.parametrize(
+    ("words", "code", "said"),
+    [
+        ("--help", 0, "--model MODULE:FACTORY"),
+        ("--model my:build", 2, "required: --batch"),
+        ("--model my:build --batch 2", 2, "mergewise-export: "),
+    ],
+)
 def test_a_copy_of_the_exporter_answers_on_the_command_line(tmp_path, words, code, said):
     done = run_copy(tmp_path, "mergewise_export", "-m", "mergewise_export", *words.split())
     assert done.returncode == code and said in done.stdout + done.stderr, done.stderr

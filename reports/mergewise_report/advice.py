@@ -74,8 +74,9 @@ MISSING = "This result was written without advice."
 
 def advice_from(node: Node, cases: int) -> Advice:
     """Reads the advice of a result that has so many cases, but not that for jobs which are nobody's training."""
-    settings = tuple(_setting(setting, cases) for setting in node["settings"].items()
-                     if not setting.get("artificial").flag())
+    settings = tuple(
+        _setting(setting, cases) for setting in node["settings"].items() if not setting.get("artificial").flag()
+    )
     return Advice(node["headline"].text(), settings)
 
 

@@ -74,8 +74,12 @@ def strategy_steps(job: Job | None) -> list[Step]:
     """Returns a measured step of each case, in the ranking's order. Of many, it keeps the default and the fastest."""
     if job is None or job.plain.simulated:
         return []
-    rows = [(not row.case.is_default, bool(row.same_plan_as), place, row) for section in job.sections
-            for place, row in enumerate(section.timed) if any(span.end_ns > 0 for span in row.case.spans)]
+    rows = [
+        (not row.case.is_default, bool(row.same_plan_as), place, row)
+        for section in job.sections
+        for place, row in enumerate(section.timed)
+        if any(span.end_ns > 0 for span in row.case.spans)
+    ]
     kept = {entry[-1].case.index for entry in sorted(rows, key=lambda entry: entry[:-1])[:_MAX_STRATEGY_STEPS]}
     return [Step(row.full_name, _hidden(row.case), row.case.spans) for *_, row in rows if row.case.index in kept]
 
@@ -106,23 +110,31 @@ def _predicted(fits: bool) -> str:
     return "predicted" if fits else "predicted, but it does not fit into memory"
 
 
-def advice_maps(found: Sequence[fields.Field], advice: Mapping[Hashable, list[SettingAdvice]],
-                links: Mapping[Hashable, str], ident: str) -> list[AdviceMap]:
+def advice_maps(
+    found: Sequence[fields.Field],
+    advice: Mapping[Hashable, list[SettingAdvice]],
+    links: Mapping[Hashable, str],
+    ident: str,
+) -> list[AdviceMap]:
     """Returns a map for each field with advice. `links` has the id of each setting that is on the page."""
     advised = [field for field in found if any(key in advice for key in field.settings.values())]
     return [_map(field, advice, links, f"{ident}m{index}") for index, field in enumerate(advised, 1)]
 
 
-def _map(field: fields.Field, advice: Mapping[Hashable, list[SettingAdvice]], links: Mapping[Hashable, str],
-         ident: str) -> AdviceMap:
+def _map(
+    field: fields.Field, advice: Mapping[Hashable, list[SettingAdvice]], links: Mapping[Hashable, str], ident: str
+) -> AdviceMap:
     def square(network: fields.Network, ranks: int) -> maps.Square | None:
         key = field.settings.get((network, ranks))
         return _square(advice[key][0], links.get(key, "")) if key in advice else None
 
     own = [advice[key][0] for key in field.settings.values() if key in advice]
     outcomes = {setting.outcome for setting in own}
-    legend = [("page" if kind == "same" else f"{kind}2", text)
-              for outcome, (_, kind, text) in _OUTCOMES.items() if text and outcome in outcomes]
+    legend = [
+        ("page" if kind == "same" else f"{kind}2", text)
+        for outcome, (_, kind, text) in _OUTCOMES.items()
+        if text and outcome in outcomes
+    ]
     assumptions = [text for text in dict.fromkeys(setting.assumptions for setting in own) if text]
     return AdviceMap(ident, field.full_title, maps.make(field, square), legend, assumptions)
 

@@ -16,19 +16,65 @@ from mergewise_report.document import Node, ResultError
 from mergewise_report.result_types import Case, Result
 from mergewise_report.rows import CaseRow
 
-_RESULT_KEYS = ("schema", "name", "started", "run_id", "method", "simulated", "complete", "environment", "config",
-                "setup", "facts")
-_CASE_KEYS = ("workload", "strategy", "options", "named_options", "compressor", "compression", "ranks", "status",
-              "reason", "accelerator", "cluster", "gbps", "sweep", "topology", "communicator", "link", "flags",
-              "summary", "probes", "compute", "hosts", "profile", "plan", "compute_alone_ns",
-              "collectives_ns", "slowed_by_ns", "trust", "predicted_ns", "optimal_ns", "breakdown")
+_RESULT_KEYS = (
+    "schema",
+    "name",
+    "started",
+    "run_id",
+    "method",
+    "simulated",
+    "complete",
+    "environment",
+    "config",
+    "setup",
+    "facts",
+)
+_CASE_KEYS = (
+    "workload",
+    "strategy",
+    "options",
+    "named_options",
+    "compressor",
+    "compression",
+    "ranks",
+    "status",
+    "reason",
+    "accelerator",
+    "cluster",
+    "gbps",
+    "sweep",
+    "topology",
+    "communicator",
+    "link",
+    "flags",
+    "summary",
+    "probes",
+    "compute",
+    "hosts",
+    "profile",
+    "plan",
+    "compute_alone_ns",
+    "collectives_ns",
+    "slowed_by_ns",
+    "trust",
+    "predicted_ns",
+    "optimal_ns",
+    "breakdown",
+)
 _Case: Any = msgspec.defstruct("Case", [*((key, Any, None) for key in _CASE_KEYS), ("samples_ns", list[float], [])])
 _Calibration: Any = msgspec.defstruct("Calibration", [("profile", Any, None)])
 _Row: Any = msgspec.defstruct("Row", [("label", str, "")])
 _Verdict: Any = msgspec.defstruct("Verdict", [("rows", list[_Row], [])])
-_Document: Any = msgspec.defstruct("Document", [
-    ("cases", list[_Case]), *((key, Any, None) for key in _RESULT_KEYS), ("profiles", dict[str, dict[str, Any]], {}),
-    ("calibrations", list[_Calibration], []), ("verdict", _Verdict | None, None)])
+_Document: Any = msgspec.defstruct(
+    "Document",
+    [
+        ("cases", list[_Case]),
+        *((key, Any, None) for key in _RESULT_KEYS),
+        ("profiles", dict[str, dict[str, Any]], {}),
+        ("calibrations", list[_Calibration], []),
+        ("verdict", _Verdict | None, None),
+    ],
+)
 
 
 class _Lenient(Node):
@@ -80,8 +126,11 @@ def _result(decoded: Any) -> Result:
         result = results.unranked_from(root, profiles=decoded.profiles)
         trusts = (node["trust"] for node in root["cases"].items())
         cases = tuple(map(_with_stored_trust, result.cases, trusts))
-        return replace(result, cases=_with_labels(cases, decoded.verdict),
-                       repeats="" if root["setup"].is_null() else root["setup"]["repeats"].text())
+        return replace(
+            result,
+            cases=_with_labels(cases, decoded.verdict),
+            repeats="" if root["setup"].is_null() else root["setup"]["repeats"].text(),
+        )
     except ResultError as error:
         raise ValueError(str(error)) from None
 

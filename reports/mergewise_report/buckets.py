@@ -32,15 +32,20 @@ def of_row(row: metrics.Row, result: Result) -> BucketRow:
     assert case.plan
     ends = case.plan.groups
     # A plan that sends each bucket in two phases lists its size twice.
-    sizes = [count or 0 for count in case.plan.group_bytes[:len(ends)]]
+    sizes = [count or 0 for count in case.plan.group_bytes[: len(ends)]]
     total = sum(sizes)
-    parts = [
-        (f"{100 * count / total:.3f}", f"bucket {index}: {size(count)}, {plural(end - begin, 'tensor')}")
-        for index, (count, begin, end) in enumerate(zip(sizes, (0, *ends), ends, strict=False), 1)
-    ] if total and len(sizes) <= MAX_DRAWN else []
+    parts = (
+        [
+            (f"{100 * count / total:.3f}", f"bucket {index}: {size(count)}, {plural(end - begin, 'tensor')}")
+            for index, (count, begin, end) in enumerate(zip(sizes, (0, *ends), ends, strict=False), 1)
+        ]
+        if total and len(sizes) <= MAX_DRAWN
+        else []
+    )
     listed = ", ".join(map(size, sizes)) if len(sizes) <= MAX_LISTED else f"{size(min(sizes))} to {size(max(sizes))}"
-    return BucketRow(row.name, len(ends), parts, listed or DASH, number(samples_per_s(case, result)),
-                     number(bus_gbps(case)))
+    return BucketRow(
+        row.name, len(ends), parts, listed or DASH, number(samples_per_s(case, result)), number(bus_gbps(case))
+    )
 
 
 def _ranks(case: Case) -> int:

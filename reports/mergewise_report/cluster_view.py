@@ -20,9 +20,14 @@ class ClusterTable:
 
 
 def cluster_tables(result: Result) -> list[ClusterTable]:
-    return [ClusterTable(ranking, [_job(result.cases[index]) for index in ranking.baselines],
-                         [_line(entry, ranking) for entry in ranking.rows])
-            for ranking in result.verdict.clusters]
+    return [
+        ClusterTable(
+            ranking,
+            [_job(result.cases[index]) for index in ranking.baselines],
+            [_line(entry, ranking) for entry in ranking.rows],
+        )
+        for ranking in result.verdict.clusters
+    ]
 
 
 def _job(case: Case) -> tuple[str, str]:
@@ -44,8 +49,10 @@ def _line(entry: ClusterEntry, ranking: ClusterRanking) -> Line:
 
 
 def _cells(pair: ChangePair, leads: bool) -> list[Cell]:
-    return [changed_cell(Change(value, None, None, _ordering(value)), leads)
-            for value in (pair.with_slowdown, pair.without_slowdown)]
+    return [
+        changed_cell(Change(value, None, None, _ordering(value)), leads)
+        for value in (pair.with_slowdown, pair.without_slowdown)
+    ]
 
 
 def _ordering(change: float) -> str:

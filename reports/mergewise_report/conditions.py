@@ -12,8 +12,11 @@ def has_real_compute(result: Result) -> bool:
 
 def has_simulated_compressors(result: Result) -> bool:
     compute = result.config.get("compute")
-    return (isinstance(compute, dict) and compute.get("compressors") == "simulated"
-            and any(case.compressor != "none" for case in result.cases))
+    return (
+        isinstance(compute, dict)
+        and compute.get("compressors") == "simulated"
+        and any(case.compressor != "none" for case in result.cases)
+    )
 
 
 def line(result: Result) -> str:

@@ -181,20 +181,40 @@ def _bandwidth(node: Node) -> Bandwidth:
     name = node["collective"].text() + " of buckets" * node["buckets"].flag()
     figures = (node[key].number() for key in ("transfer_ns", "busbw_gb_per_s", "cluster_busbw_gb_per_s"))
     transfer_ns, reached, on_cluster = figures
-    return Bandwidth(name, node["ranks"].whole(), node["bytes"].whole(), transfer_ns, reached, on_cluster,
-                     node["cluster_basis"].text())
+    return Bandwidth(
+        name,
+        node["ranks"].whole(),
+        node["bytes"].whole(),
+        transfer_ns,
+        reached,
+        on_cluster,
+        node["cluster_basis"].text(),
+    )
 
 
 def _traffic(node: Node) -> Traffic:
-    return Traffic(node["collective"].text(), node["parallelism"].text(), node["group"].text(),
-                   time_of(node, "transfer_ns"), time_of(node, "exposed_ns"))
+    return Traffic(
+        node["collective"].text(),
+        node["parallelism"].text(),
+        node["group"].text(),
+        time_of(node, "transfer_ns"),
+        time_of(node, "exposed_ns"),
+    )
 
 
 def _setting(node: Node, traced: bool) -> Setting:
-    remarks = {"traced": traced, "advised": node["advised"].flag(), "lossy": node["lossy"].flag(),
-               "too large": not node["fits"].flag()}
-    return Setting(node["label"].text(), tuple(word for word, applies in remarks.items() if applies),
-                   time_of(node, "predicted_step_ns"), node["added_bytes"].whole())
+    remarks = {
+        "traced": traced,
+        "advised": node["advised"].flag(),
+        "lossy": node["lossy"].flag(),
+        "too large": not node["fits"].flag(),
+    }
+    return Setting(
+        node["label"].text(),
+        tuple(word for word, applies in remarks.items() if applies),
+        time_of(node, "predicted_step_ns"),
+        node["added_bytes"].whole(),
+    )
 
 
 def _bucket(node: Node) -> Bucket:

@@ -44,8 +44,10 @@ def distrust(result: Result) -> list[tuple[str, str, str]]:
     counts = Counter(cause for case in timed for cause in case.distrust)
     if not counts:
         return []
-    causes = [f"{count} of {plural(len(timed), 'case')} {judgements.CAUSES.get(cause, f'have the flag {cause}')}"
-              for cause, count in counts.items()]
+    causes = [
+        f"{count} of {plural(len(timed), 'case')} {judgements.CAUSES.get(cause, f'have the flag {cause}')}"
+        for cause, count in counts.items()
+    ]
     text = f"{join_words(causes)}, so {result.distrust_remedy or 'run again on an idle machine'}."
     if all(case.distrust for case in timed):
         return [("failure", judgements.DISTRUST, result.distrust_text or text)]
@@ -56,16 +58,24 @@ def cautions(result: Result) -> list[tuple[str, str]]:
     """Returns the title and text of each other doubt. The advice and the rankings repeat what concerns them."""
     found = []
     if result.low_power:
-        found.append(("Too noisy to rank all plans.",
-                      "A difference of over 5 % may be hidden, so measure more iterations on an idle machine."))
+        found.append(
+            (
+                "Too noisy to rank all plans.",
+                "A difference of over 5 % may be hidden, so measure more iterations on an idle machine.",
+            )
+        )
     # Advice to shard already says what DDP would need.
     settings = result.advice.settings if result.advice else ()
     answered = {index for setting in settings if setting.outcome == "shard" for index in setting.cases}
     ran = [case for case in result.cases if case.status != "skipped"]
     if short := [case for case in ran if not case.fits and case.index not in answered]:
         first = short[0]
-        found.append((f"{len(short):,} of {plural(len(ran), 'case')} cannot fit into the GPU's memory.",
-                      f"{first.workload.title} with {first.name} {needs(first)}."))
+        found.append(
+            (
+                f"{len(short):,} of {plural(len(ran), 'case')} cannot fit into the GPU's memory.",
+                f"{first.workload.title} with {first.name} {needs(first)}.",
+            )
+        )
     return found
 
 
@@ -83,11 +93,18 @@ def uncertain_plans(section: metrics.Section) -> list[str]:
         case, other = row.case, row.case.other_plan
         if other is None or case.plan is None or "plan_sensitive" not in case.flags:
             continue
-        costs = ("the emulated link's nominal costs" if other.costs == "link"
-                 else f"costs at the {other.costs} end of their intervals")
-        found.append((abs((other.predicted_ns or 0) - (case.predicted_ns or 0)),
-                      f"{row.name} has {plural(len(case.plan.groups), 'bucket')} "
-                      f"(predicted {duration(case.predicted_ns)}), but {costs} give {plural(other.buckets, 'bucket')} "
-                      f"(predicted {duration(other.predicted_ns)})"))
+        costs = (
+            "the emulated link's nominal costs"
+            if other.costs == "link"
+            else f"costs at the {other.costs} end of their intervals"
+        )
+        found.append(
+            (
+                abs((other.predicted_ns or 0) - (case.predicted_ns or 0)),
+                f"{row.name} has {plural(len(case.plan.groups), 'bucket')} "
+                f"(predicted {duration(case.predicted_ns)}), but {costs} give {plural(other.buckets, 'bucket')} "
+                f"(predicted {duration(other.predicted_ns)})",
+            )
+        )
     lead = f"{plural(len(found), 'uncertain plan')}{'. For example,' if len(found) > 1 else ':'}"
     return [f"{lead} {max(found)[-1]}."] if found else []

@@ -14,22 +14,54 @@ Facts = dict[str, Any]
 
 CONFIG = "config."
 # These facts only name a run or choose its cases, so a comparison of the cases covers them.
-CHOOSING_CASES = ("config.compressors", "config.grad_dtype", "config.name", "config.nccl_sweep", "config.ranks",
-                  "config.strategies", "config.strategies_by_compressor", "config.workloads")
+CHOOSING_CASES = (
+    "config.compressors",
+    "config.grad_dtype",
+    "config.name",
+    "config.nccl_sweep",
+    "config.ranks",
+    "config.strategies",
+    "config.strategies_by_compressor",
+    "config.workloads",
+)
 _IRRELEVANT_KEYS = ("budget", "deadline", "description")
 # Earlier releases lacked these keys, and did what their defaults do.
-_LATER_DEFAULTS = {"accumulation": 1, "activity": False, "buffers": "slice", "grad_dtype": "fp32", "graphs": False,
-                   "nvtx": "off", "placement": "spread"}
+_LATER_DEFAULTS = {
+    "accumulation": 1,
+    "activity": False,
+    "buffers": "slice",
+    "grad_dtype": "fp32",
+    "graphs": False,
+    "nvtx": "off",
+    "placement": "spread",
+}
 _LATER_COMPUTE = {"precision": "fp32", "priority": "normal"}
 _COPIED = {
-    "ranks": "setup/ranks", "ranks_per_host": "setup/ranks_per_host", "models": "setup/networks",
-    "nccl_network": "environment/nccl_transport/network", "version.mergewise": "environment/mergewise/version",
-    "version.commit": "environment/mergewise/git_revision", "version.method": "method",
+    "ranks": "setup/ranks",
+    "ranks_per_host": "setup/ranks_per_host",
+    "models": "setup/networks",
+    "nccl_network": "environment/nccl_transport/network",
+    "version.mergewise": "environment/mergewise/version",
+    "version.commit": "environment/mergewise/git_revision",
+    "version.method": "method",
     "version.driver": "environment/gpu/driver",
-    **{f"version.{name}": f"environment/gpu/libraries/{name}" for name in ("nccl", "cublas", "cudnn")}}
+    **{f"version.{name}": f"environment/gpu/libraries/{name}" for name in ("nccl", "cublas", "cudnn")},
+}
 # These variables only name a place, choose what is logged, or get a new value in every job.
-_IDLE_BEGINNINGS = ("CUDA_CACHE_", "CUDA_MPS_", "CUDA_PATH", "CUDA_VISIBLE_", "FI_LOG_", "NCCL_COMM_ID", "NCCL_DEBUG",
-                    "NCCL_HOSTID", "NCCL_PROFILER_", "OMP_PLACES", "SLURM_", "UCX_LOG_")
+_IDLE_BEGINNINGS = (
+    "CUDA_CACHE_",
+    "CUDA_MPS_",
+    "CUDA_PATH",
+    "CUDA_VISIBLE_",
+    "FI_LOG_",
+    "NCCL_COMM_ID",
+    "NCCL_DEBUG",
+    "NCCL_HOSTID",
+    "NCCL_PROFILER_",
+    "OMP_PLACES",
+    "SLURM_",
+    "UCX_LOG_",
+)
 _IDLE_ENDINGS = ("_DIR", "_FILE", "_HOME", "_ROOT", "_VERSION", "_VNI")
 # These look like those, but choose NCCL's routes and settings, or a process's share of a GPU.
 _STEERING = ("CUDA_MPS_ACTIVE_THREAD_PERCENTAGE", "NCCL_CONF_FILE", "NCCL_GRAPH_FILE", "NCCL_TOPO_FILE")
@@ -40,8 +72,9 @@ def facts_of(document: Mapping[str, Any]) -> Facts:
     variables = _of_variables(_at(document, "environment/settings"))
     if isinstance(stored := document.get("facts"), dict):
         # The first release with facts left some variables out.
-        return stored | {group: own | stored[group] for group, own in variables.items()
-                         if isinstance(stored.get(group), dict)}
+        return stored | {
+            group: own | stored[group] for group, own in variables.items() if isinstance(stored.get(group), dict)
+        }
     copied = {name: value for name, path in _COPIED.items() if (value := _at(document, path)) is not None}
     return _of_setup(document) | copied | _of_config(document) | variables
 
@@ -72,9 +105,12 @@ def _of_config(document: Mapping[str, Any]) -> Facts:
         compute = config.get("compute")
         config = _LATER_DEFAULTS | config | {"compute": _LATER_COMPUTE | (compute if isinstance(compute, dict) else {})}
     if "workloads" in config:
-        config = config | {"workloads": [
-            entry | {key: PurePosixPath(str(entry[key])).name for key in entry.keys() & {"file", "profile"}}
-            for entry in _entries(config["workloads"], dict)]}
+        config = config | {
+            "workloads": [
+                entry | {key: PurePosixPath(str(entry[key])).name for key in entry.keys() & {"file", "profile"}}
+                for entry in _entries(config["workloads"], dict)
+            ]
+        }
     return {CONFIG + key: value for key, value in config.items() if key not in _IRRELEVANT_KEYS and value is not None}
 
 

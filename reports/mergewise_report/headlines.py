@@ -49,8 +49,9 @@ def _lead(result: Result, headline: Headline) -> str:
     text = ", ".join(filter(None, (" ".join(scope), _standing(result, headline))))
     ranking, _ = _row(result, headline.leaders[0])
     if headline.change and _baseline(result, ranking).fits:
-        text += (f": {change_text(headline.change.value)} step time against {baseline_name(result, ranking)}"
-                 + _remark(result, headline.change))
+        text += f": {change_text(headline.change.value)} step time against {baseline_name(result, ranking)}" + _remark(
+            result, headline.change
+        )
     return text[0].upper() + text[1:] + "."
 
 
@@ -62,12 +63,15 @@ def _details(result: Result, headline: Headline) -> list[str]:
         said.append(f"But {_name(first)} {doubts.needs(first)}.")
     interval = change_range(headline.change.low, headline.change.high) if headline.change else ""
     if headline.by == "score" and headline.change:
-        said.append("The changes are geometric means over the jobs."
-                    + f" The 95 % interval of the fastest is {interval}." * bool(interval))
+        said.append(
+            "The changes are geometric means over the jobs."
+            + f" The 95 % interval of the fastest is {interval}." * bool(interval)
+        )
     elif headline.change and _baseline(result, ranking).fits:
         _, base = _row(result, _baseline(result, ranking).index)
-        said.append(f"A step with {_name(first)} takes {duration(row.step_ns, 4)} instead of "
-                    f"{duration(base.step_ns, 4)}.")
+        said.append(
+            f"A step with {_name(first)} takes {duration(row.step_ns, 4)} instead of {duration(base.step_ns, 4)}."
+        )
     if result.verdict.has_several_jobs and not first.is_default and (phrase := strategy_descriptions.phrase(first)):
         said.append(f"{_name(first)}: {phrase}.")
     if _is_unsure(result, headline):
@@ -141,11 +145,16 @@ def _standing(result: Result, headline: Headline) -> str:
     if headline.outcome == "alone":
         return f"{first} {'is predicted to take' if result.simulated else 'takes'} {duration(row.step_ns, 4)}"
     if headline.outcome == "too_few_samples":
-        return ("there are too few samples to name the fastest strategy" if headline.by == "jobs_led"
-                else f"{first} is ahead, on too few samples to call it fastest")
+        return (
+            "there are too few samples to name the fastest strategy"
+            if headline.by == "jobs_led"
+            else f"{first} is ahead, on too few samples to call it fastest"
+        )
     if headline.by == "jobs_led":
-        return (f"{listed(names, 4, ' and ')} {'each lead' if others else 'leads'} in {headline.jobs_led} of "
-                f"{plural(headline.jobs, 'job')}{', but the times are noisy' * (headline.outcome == 'inconclusive')}")
+        return (
+            f"{listed(names, 4, ' and ')} {'each lead' if others else 'leads'} in {headline.jobs_led} of "
+            f"{plural(headline.jobs, 'job')}{', but the times are noisy' * (headline.outcome == 'inconclusive')}"
+        )
     if headline.outcome == "inconclusive":
         return f"the times are too noisy to rank {first} against {listed(others, 3, ' and ')}"
     if not others:
@@ -163,17 +172,28 @@ def _remark(result: Result, change: Change) -> str:
 
 
 def _is_unsure(result: Result, headline: Headline) -> bool:
-    baselines = [result.verdict.shown_baseline(ranking) for ranking in result.verdict.rankings
-                 if ranking.compressor == headline.compressor]
-    return any(result.cases[index].distrust for index in (*baselines, *(row.case for row in _rows_of_leader(
-        result, headline))) if index is not None)
+    baselines = [
+        result.verdict.shown_baseline(ranking)
+        for ranking in result.verdict.rankings
+        if ranking.compressor == headline.compressor
+    ]
+    return any(
+        result.cases[index].distrust
+        for index in (*baselines, *(row.case for row in _rows_of_leader(result, headline)))
+        if index is not None
+    )
 
 
 def _rows_of_leader(result: Result, headline: Headline) -> list[RankedCase]:
     """A strategy can make plans of different kinds in different jobs."""
     label = _row(result, headline.leaders[0])[1].label
-    return [row for ranking in result.verdict.rankings if ranking.compressor == headline.compressor
-            for row in ranking.rows if row.label == label]
+    return [
+        row
+        for ranking in result.verdict.rankings
+        if ranking.compressor == headline.compressor
+        for row in ranking.rows
+        if row.label == label
+    ]
 
 
 def _row(result: Result, case: int) -> tuple[Ranking, RankedCase]:

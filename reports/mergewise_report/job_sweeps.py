@@ -61,16 +61,26 @@ def job_sweeps(result: Result) -> Iterator[JobSweep]:
         series = list(_series(axis, places, has_real_compute(result)))
         firsts = [places[indices[0]] for indices in series]
         for indices, first in zip(series, firsts, strict=True):
-            named = [key for key in first if key != axis and first[key] is not None and key not in ("model", "times")
-                     and len({other[key] for other in firsts if other["model"] == first["model"]}) > 1
-                     and len({places[index][key] for index in indices}) == 1]
+            named = [
+                key
+                for key in first
+                if key != axis
+                and first[key] is not None
+                and key not in ("model", "times")
+                and len({other[key] for other in firsts if other["model"] == first["model"]}) > 1
+                and len({places[index][key] for index in indices}) == 1
+            ]
             case = sections[indices[0]].timed[0].case
-            parts = [AXES[key][1].format(first[key]) if key in AXES else str(first[key])
-                     for key in named if key != "compressor"]
+            parts = [
+                AXES[key][1].format(first[key]) if key in AXES else str(first[key])
+                for key in named
+                if key != "compressor"
+            ]
             title = ", ".join([case.workload.name, *parts, *[case.compressor] * (case.compressor != "none")])
             own = [(float(str(places[index][axis])), sections[index]) for index in indices]
-            steps, changes = (Panel(title, case.workload.name, axis, kind, _curves(own, kind))
-                              for kind in (False, True))
+            steps, changes = (
+                Panel(title, case.workload.name, axis, kind, _curves(own, kind)) for kind in (False, True)
+            )
             has_changes = all(section.ranking.baseline is not None for _, section in own if section.ranking.rows)
             is_curve = sum(len(curve.points) > 1 for curve in changes.curves if curve.strategy) > 1
             yield JobSweep(steps, changes if has_changes and is_curve else None)
@@ -85,23 +95,33 @@ def _clusters(result: Result) -> dict[str, str]:
     by_latency: dict[float | None, dict[str, None]] = {}
     for case in result.cases:
         by_latency.setdefault(case.latency_us, {})[case.cluster] = None
-    return {cluster: "".join(names[number:number + 1]) or f"cluster {number + 1}"
-            for clusters in by_latency.values() for number, cluster in enumerate(clusters)}
+    return {
+        cluster: "".join(names[number : number + 1]) or f"cluster {number + 1}"
+        for clusters in by_latency.values()
+        for number, cluster in enumerate(clusters)
+    }
 
 
 def _coordinates(case: Case, clusters: dict[str, str]) -> dict[str, Hashable]:
     work = case.workload
     return {
-        "model": work.name, "gradients": work.grad_dtype, "accelerator": case.accelerator,
-        "cluster": clusters.get(case.cluster, case.cluster), "compressor": case.compressor,
+        "model": work.name,
+        "gradients": work.grad_dtype,
+        "accelerator": case.accelerator,
+        "cluster": clusters.get(case.cluster, case.cluster),
+        "compressor": case.compressor,
         "comm_ratio": round(missed, 3) if (missed := case.row.missed_ratio) else work.requested_comm_ratio,
-        "batch": work.batch, "ranks": case.ranks, "bandwidth": case.gbps,
-        "latency": case.latency_us if clusters else None, "times": (work.times, work.times_from),
+        "batch": work.batch,
+        "ranks": case.ranks,
+        "bandwidth": case.gbps,
+        "latency": case.latency_us if clusters else None,
+        "times": (work.times, work.times_from),
     }
 
 
 def _series(axis: str, places: Sequence[dict[str, Hashable]], fits_batch: bool) -> Iterator[list[int]]:
     """Yields the indices of places along the axis. The layer times and a fitted batch may change along it."""
+
     def grouped(indices: Sequence[int], is_strict: bool) -> list[list[int]]:
         groups: dict[Hashable, list[int]] = {}
         for index in indices:
@@ -133,5 +153,6 @@ def _curves(sections: Sequence[tuple[float, Section]], shows_change: bool) -> tu
         if (bound := section.ranking.bound_change if shows_change else section.ranking.bound_ns) is not None:
             name = BOUND if section.ranking.compressor == "none" else _COMPRESSED_BOUND
             points.setdefault((name, "", False), []).append(Point(x, bound))
-    return tuple(Curve(name, strategy, tuple(own), is_default)
-                 for (name, strategy, is_default), own in points.items() if own)
+    return tuple(
+        Curve(name, strategy, tuple(own), is_default) for (name, strategy, is_default), own in points.items() if own
+    )

@@ -56,13 +56,19 @@ def jobs(result: Result) -> list[Job]:
         grouped.setdefault(section.ranking.job, []).append(section)
     firsts = [sections[0].rows[0].case for sections in grouped.values()]
     found = []
-    for sections, case, (batch, number), place in zip(grouped.values(), firsts, _variants(firsts), _places(firsts),
-                                                      strict=True):
+    for sections, case, (batch, number), place in zip(
+        grouped.values(), firsts, _variants(firsts), _places(firsts), strict=True
+    ):
         requested, missed = case.workload.requested_comm_ratio, case.row.missed_ratio
         ratio = f"ratio {ratio_text(missed)}" if missed else f"ratio {requested:g}" if requested else ""
-        found.append(Job(f"{', '.join(filter(None, (_name(case), batch)))} {number}".rstrip(), place,
-                         ", ".join(filter(None, (ratio, batch, number, place))),
-                         tuple(sorted(sections, key=lambda section: section.ranking.compressor != "none"))))
+        found.append(
+            Job(
+                f"{', '.join(filter(None, (_name(case), batch)))} {number}".rstrip(),
+                place,
+                ", ".join(filter(None, (ratio, batch, number, place))),
+                tuple(sorted(sections, key=lambda section: section.ranking.compressor != "none")),
+            )
+        )
     return [job for job in found if job.timed]
 
 
@@ -77,8 +83,12 @@ def _variants(cases: Sequence[Case]) -> list[tuple[str, str]]:
     names = []
     for case in cases:
         own = origins[_name(case), _batch(case), case.accelerator]
-        names.append((_batch(case) if len(batches[_name(case)]) > 1 else "",
-                      f"#{own[case.workload.times, case.workload.times_from]}" if len(own) > 1 else ""))
+        names.append(
+            (
+                _batch(case) if len(batches[_name(case)]) > 1 else "",
+                f"#{own[case.workload.times, case.workload.times_from]}" if len(own) > 1 else "",
+            )
+        )
     return names
 
 

@@ -18,8 +18,13 @@ CAUSES = {
     "unstable": "did not settle during warm-up",
 }
 # Maps each verdict on a pair of plans to the verdict on the swapped pair.
-_SWAPPED = {"faster": "slower", "slower": "faster", "no_difference": "no_difference", "inconclusive": "inconclusive",
-            "too_few_samples": "too_few_samples"}
+_SWAPPED = {
+    "faster": "slower",
+    "slower": "faster",
+    "no_difference": "no_difference",
+    "inconclusive": "inconclusive",
+    "too_few_samples": "too_few_samples",
+}
 
 
 @dataclass(frozen=True)
@@ -80,8 +85,9 @@ def _indices(node: Node, count: int) -> list[int]:
 
 
 def pairs(comparisons: Node) -> tuple[tuple[int, str], ...]:
-    return tuple((first.whole(), node["verdict"].text())
-                 for node in comparisons.items() for first in node["cases"].items()[:1])
+    return tuple(
+        (first.whole(), node["verdict"].text()) for node in comparisons.items() for first in node["cases"].items()[:1]
+    )
 
 
 def other_plan(node: Node) -> OtherPlan:

@@ -42,18 +42,30 @@ def result_or_launches(root: Node) -> Result:
     verdict = derived_verdict(LaunchJudge(each)) if stored.is_null() else verdict_from(stored, cases, False)
     if (verdict.basis, verdict.launches) != ("launches", len(launches)):
         stored.fail(f"is not pooled over these {len(launches)} launches; {_REMEDY}")
-    return replace(launches[0], file=root.file, cases=cases, verdict=verdict, launches=launches,
-                   complete=all(launch.complete for launch in launches), distrust_text="", low_power="", pairs=(),
-                   notes=() if root.get("notes").is_null() else tuple(note.text() for note in root["notes"].items()),
-                   distrust_remedy=next(filter(None, (launch.distrust_remedy for launch in launches)), ""))
+    return replace(
+        launches[0],
+        file=root.file,
+        cases=cases,
+        verdict=verdict,
+        launches=launches,
+        complete=all(launch.complete for launch in launches),
+        distrust_text="",
+        low_power="",
+        pairs=(),
+        notes=() if root.get("notes").is_null() else tuple(note.text() for note in root["notes"].items()),
+        distrust_remedy=next(filter(None, (launch.distrust_remedy for launch in launches)), ""),
+    )
 
 
 def _launches(root: Node) -> tuple[Result, ...]:
     count = root["launches"].whole()
     if not count:
         root["launches"].fail(f"is {root['launches'].value}, expected 1 or more; {_REMEDY}")
-    names = ((f"launch-{number}/result.json" for number in range(1, count + 1)) if root.get("results").is_null()
-             else (node.required_text() for node in root["results"].items()))
+    names = (
+        (f"launch-{number}/result.json" for number in range(1, count + 1))
+        if root.get("results").is_null()
+        else (node.required_text() for node in root["results"].items())
+    )
     launches = tuple(load(Path(root.file).parent / name) for name in names)
     if len(launches) != count:
         root["results"].fail(f"names {len(launches)} files, expected {count}; {_REMEDY}")
@@ -62,7 +74,7 @@ def _launches(root: Node) -> tuple[Result, ...]:
             raise ResultError(f"{launch.file}: is no measurement of the cases of {launches[0].file}; {_REMEDY}")
         for case, entry in zip(launch.cases, root["cases"].items(), strict=False):
             medians = [node.number() for node in entry["medians_ns"].items()]
-            if metrics.is_timed(case) and metrics.time_of(case) not in medians[number:number + 1]:
+            if metrics.is_timed(case) and metrics.time_of(case) not in medians[number : number + 1]:
                 raise ResultError(f"{launch.file}: has other times than {root.file} records; {_REMEDY}")
     return launches
 

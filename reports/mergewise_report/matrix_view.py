@@ -66,14 +66,19 @@ def matrices(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> l
 
 
 def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping[int, str]) -> Matrix:
-    own = [(job, section) for job in jobs for section in job.sections
-           if section.ranking.compressor == compressor and section.ranking.rows]
+    own = [
+        (job, section)
+        for job in jobs
+        for section in job.sections
+        if section.ranking.compressor == compressor and section.ranking.rows
+    ]
     by_label = [{row.entry.label: row for row in reversed(section.timed) if row.entry} for _, section in own]
     shown = own if len(own) <= MAX_JOBS else []
     scores = [score for score in result.verdict.scores if score.compressor == compressor]
     scores = [score for score in scores if score.comm_ratio is None or len(score.rankings) > 1]
-    examples = {label: row for rows in by_label
-                for label, row in sorted(rows.items(), key=lambda item: item[1].case.index)}
+    examples = {
+        label: row for rows in by_label for label, row in sorted(rows.items(), key=lambda item: item[1].case.index)
+    }
     overall = {row.label: row for score in scores if score.comm_ratio is None for row in score.rows}
     places = [row.place for row in overall.values()]
     figures = [name for name in ("hidden", "compression") if any(_figure(row, name).tip for row in overall.values())]
@@ -81,23 +86,36 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
     for label in {**overall, **examples}:
         place = overall[label].place if label in overall else None
         needs = max((row.entry.needs for rows in by_label if (row := rows.get(label)) and row.entry), default=Needs.DDP)
-        lines.append(Line(
-            examples[label].name, "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
-            ", ".join(filter(None, ("tuned" * bool(examples[label].case.row.tuned), needs.remark))),
-            [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
-            [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)]))
+        lines.append(
+            Line(
+                examples[label].name,
+                "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
+                ", ".join(filter(None, ("tuned" * bool(examples[label].case.row.tuned), needs.remark))),
+                [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
+                [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)],
+            )
+        )
     if any(section.ranking.bound_change is not None for _, section in own):
-        lines.append(Line(f"bound of {own[0][1].rows[0].case.bounded_messages}", "", "predicted",
-                          [*(Cell(number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
-                          [Cell(number(section.ranking.bound_change)) for _, section in shown], is_bound=True))
+        lines.append(
+            Line(
+                f"bound of {own[0][1].rows[0].case.bounded_messages}",
+                "",
+                "predicted",
+                [*(Cell(number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
+                [Cell(number(section.ranking.bound_change)) for _, section in shown],
+                is_bound=True,
+            )
+        )
     based = next((section.ranking for _, section in own if section.ranking.baseline is not None), None)
     return Matrix(
-        words.scope(compressor), headlines.baseline_name(result, based) if based else "",
+        words.scope(compressor),
+        headlines.baseline_name(result, based) if based else "",
         [*map(_heading, scores), *figures],
         [(name, len(list(same))) for name, same in groupby(job.name for job, _ in shown)],
         [(job.detail, links.get(section.ranking.job, "")) for job, section in shown],
         lines if scores or shown else [],
-        [*_conditions(result, scores, figures), *_left_out(result, scores, jobs), *_missed_ratios(result, own)])
+        [*_conditions(result, scores, figures), *_left_out(result, scores, jobs), *_missed_ratios(result, own)],
+    )
 
 
 def _heading(score: Score) -> str:
@@ -110,8 +128,10 @@ def _heading(score: Score) -> str:
 
 def _figure(row: ScoredStrategy | None, name: str) -> Cell:
     if row and name == "hidden" and row.hidden is not None:
-        return Cell(f"{100 * row.hidden:.0f}{NBSP}%{slowdown_remark(row.compute_slowdown)}",
-                    tip="the mean share of the communication that compute hides")
+        return Cell(
+            f"{100 * row.hidden:.0f}{NBSP}%{slowdown_remark(row.compute_slowdown)}",
+            tip="the mean share of the communication that compute hides",
+        )
     if row and name == "compression" and row.compression_ns is not None:
         return Cell(duration(row.compression_ns), tip="the mean time of compression and decompression in a step")
     return Cell()
@@ -119,13 +139,16 @@ def _figure(row: ScoredStrategy | None, name: str) -> Cell:
 
 def _conditions(result: Result, scores: Sequence[Score], figures: Sequence[str]) -> list[str]:
     latency = " to ".join(dict.fromkeys(duration(time, 2) for score in scores[:1] for time in score.latency_ns))
-    notes = {"“Hidden” is the mean share of the communication that runs under compute.": "hidden" in figures,
-             "Slower compute hides more, so a slowdown of over 2 % stands next to it.":
-                 any(slowdown_remark(row.compute_slowdown) for score in scores[:1] for row in score.rows),
-             "Slow compression hides much too, so its mean time stands next to it.": "compression" in figures,
-             f"A collective has a latency of {latency}.": latency,
-             "The intervals of one launch leave out the variation between launches.":
-                 scores and result.verdict.basis == "measured"}
+    notes = {
+        "“Hidden” is the mean share of the communication that runs under compute.": "hidden" in figures,
+        "Slower compute hides more, so a slowdown of over 2 % stands next to it.": any(
+            slowdown_remark(row.compute_slowdown) for score in scores[:1] for row in score.rows
+        ),
+        "Slow compression hides much too, so its mean time stands next to it.": "compression" in figures,
+        f"A collective has a latency of {latency}.": latency,
+        "The intervals of one launch leave out the variation between launches.": scores
+        and result.verdict.basis == "measured",
+    }
     return [note for note, applies in notes.items() if applies]
 
 
@@ -169,19 +192,27 @@ def _left_out(result: Result, scores: Sequence[Score], jobs: Sequence[Job]) -> l
         if names:
             notes.append(f"The score leaves out {listed(names, 4, '; ')}, where not every strategy has a usable time.")
         if score.left_out_strategies:
-            notes.append(f"The score leaves out {listed(score.left_out_strategies, 6, ' and ')}, for lack of any "
-                         "usable time.")
+            notes.append(
+                f"The score leaves out {listed(score.left_out_strategies, 6, ' and ')}, for lack of any usable time."
+            )
     return notes
 
 
 def _missed_ratios(result: Result, own: Sequence[tuple[Job, Section]]) -> list[str]:
-    missed = [(f"{job.title} (it has {ratio_text(ratio)})", section.ranking) for job, section in own
-              if (ratio := section.rows[0].case.row.missed_ratio)]
+    missed = [
+        (f"{job.title} (it has {ratio_text(ratio)})", section.ranking)
+        for job, section in own
+        if (ratio := section.rows[0].case.row.missed_ratio)
+    ]
     if not missed:
         return []
     # An earlier release has scored such jobs like any other.
-    scored = [result.verdict.rankings[index] for score in result.verdict.scores if score.comm_ratio
-              for index in score.rankings]
+    scored = [
+        result.verdict.rankings[index]
+        for score in result.verdict.scores
+        if score.comm_ratio
+        for index in score.rankings
+    ]
     verb = "includes" if any(ranking in scored for _, ranking in missed) else "leaves out"
     names = listed([name for name, _ in missed], 4, "; ")
     return [f"The score of a ratio {verb} the jobs that miss it by over a tenth: {names}."]

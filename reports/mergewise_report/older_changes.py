@@ -32,8 +32,12 @@ class Judge:
         return self.basis == "predicted"
 
     def has_step(self, case: Case) -> bool:
-        return all(metrics.time_of(own, self.simulated) is not None and "one_rank" not in own.flags
-                   and own.sweep in ("", "unchanged") for own in self.in_launches(case))
+        return all(
+            metrics.time_of(own, self.simulated) is not None
+            and "one_rank" not in own.flags
+            and own.sweep in ("", "unchanged")
+            for own in self.in_launches(case)
+        )
 
     def in_launches(self, case: Case) -> list[Case]:
         return [launch[case.index] for launch in self.launches]
@@ -60,8 +64,11 @@ class Judge:
             return Change(ratio - 1, None, None, _ordering(ratio, (ratio, ratio)))
         # Two cases of one plan differ only by noise, which must not make either of them faster.
         real = [pair for pair in pairs if not self.same_plan(*pair)]
-        return _change(ratio, self._mean_interval(pairs, len(pairs)),
-                       _ordering(self._mean_ratio(real, len(pairs)), self._mean_interval(real, len(pairs))))
+        return _change(
+            ratio,
+            self._mean_interval(pairs, len(pairs)),
+            _ordering(self._mean_ratio(real, len(pairs)), self._mean_interval(real, len(pairs))),
+        )
 
     def _mean_ratio(self, pairs: Pairs, jobs: int) -> float:
         return math.exp(sum(_log(self.step(case)) - _log(self.step(base)) for case, base in pairs) / jobs)
@@ -90,8 +97,9 @@ class SampleJudge(Judge):
     def change(self, case: Case, base: Case) -> Change:
         if self.same_plan(case, base):
             return super().change(case, base)
-        return _change(self._mean_ratio([(case, base)], 1), self._ratio_interval(case, base),
-                       metrics.stored_verdict(case, base))
+        return _change(
+            self._mean_ratio([(case, base)], 1), self._ratio_interval(case, base), metrics.stored_verdict(case, base)
+        )
 
     def _ratio_interval(self, case: Case, base: Case) -> Interval | None:
         own, other = self.interval(case), self.interval(base)
@@ -121,9 +129,16 @@ class LaunchJudge(Judge):
         return _between_launches([_log(metrics.time_of(own)) for own in self.in_launches(case)])
 
     def _mean_interval(self, pairs: Pairs, jobs: int) -> Interval | None:
-        return _between_launches([
-            sum(_log(metrics.time_of(launch[case.index])) - _log(metrics.time_of(launch[base.index]))
-                for case, base in pairs) / jobs for launch in self.launches])
+        return _between_launches(
+            [
+                sum(
+                    _log(metrics.time_of(launch[case.index])) - _log(metrics.time_of(launch[base.index]))
+                    for case, base in pairs
+                )
+                / jobs
+                for launch in self.launches
+            ]
+        )
 
 
 def pooled(times_ns: Sequence[float]) -> float:

@@ -24,11 +24,14 @@ def _is_gain(change: Change | None) -> bool:
     return change is not None and change.verdict == "faster"
 
 
-def _runners_up(fastest_of: Callable[[_Accepts], _RunnerUp],
-                judge: Judge) -> tuple[int | None, Change | None, int | None, Change | None, int | None, Change | None]:
-    return (*fastest_of(lambda needs, _: needs <= Needs.DDP),
-            *fastest_of(lambda needs, _: needs <= Needs.OTHER_RUNTIME),
-            *fastest_of(lambda _, case: not judge.cases[case].row.half_weights))
+def _runners_up(
+    fastest_of: Callable[[_Accepts], _RunnerUp], judge: Judge
+) -> tuple[int | None, Change | None, int | None, Change | None, int | None, Change | None]:
+    return (
+        *fastest_of(lambda needs, _: needs <= Needs.DDP),
+        *fastest_of(lambda needs, _: needs <= Needs.OTHER_RUNTIME),
+        *fastest_of(lambda _, case: not judge.cases[case].row.half_weights),
+    )
 
 
 def _of_job(ranking: Ranking, is_one_of_several: bool, judge: Judge) -> Headline:
@@ -39,16 +42,26 @@ def _of_job(ranking: Ranking, is_one_of_several: bool, judge: Judge) -> Headline
         if accepts(named.needs, named.case):
             return None, None
         usable = [(row, judge.cases[row.case]) for row in ranking.rows if accepts(row.needs, row.case)]
-        tied = [row for row, case in usable
-                if case.fits == usable[0][1].fits and judge.change(case, usable[0][1]).verdict != "slower"]
+        tied = [
+            row
+            for row, case in usable
+            if case.fits == usable[0][1].fits and judge.change(case, usable[0][1]).verdict != "slower"
+        ]
         found = _row_to_name(ranking, tied, judge) if tied else None
         return (found.case, shown(found)) if found else (None, None)
 
     leaders = [row for row in ranking.rows if row.leads]
     named = _row_to_name(ranking, leaders, judge)
-    return Headline(ranking.compressor, ranking.outcome, "job", 1, 0,
-                    (named.case, *(row.case for row in leaders if row is not named)), shown(named),
-                    *_runners_up(fastest_of, judge))
+    return Headline(
+        ranking.compressor,
+        ranking.outcome,
+        "job",
+        1,
+        0,
+        (named.case, *(row.case for row in leaders if row is not named)),
+        shown(named),
+        *_runners_up(fastest_of, judge),
+    )
 
 
 def _row_to_name(ranking: Ranking, tied: Sequence[RankedCase], judge: Judge) -> RankedCase:
@@ -56,9 +69,13 @@ def _row_to_name(ranking: Ranking, tied: Sequence[RankedCase], judge: Judge) -> 
     is_decided = ranking.outcome in _DECIDED
 
     def interest(row: RankedCase) -> tuple[bool, bool, bool, bool, float]:
-        return (_is_gain(row.change), is_decided and row.case == ranking.baseline,
-                _name_of_plan(ranking, row, judge) == row.case,
-                is_decided and judge.cases[row.case].strategy == "robust", -row.step_ns)
+        return (
+            _is_gain(row.change),
+            is_decided and row.case == ranking.baseline,
+            _name_of_plan(ranking, row, judge) == row.case,
+            is_decided and judge.cases[row.case].strategy == "robust",
+            -row.step_ns,
+        )
 
     return max(tied, key=interest)
 
@@ -67,8 +84,9 @@ def _name_of_plan(ranking: Ranking, row: RankedCase, judge: Judge) -> int:
     twins = [judge.cases[other.case] for other in ranking.rows if other.plan == row.plan]
     named = twins[(len(twins) - 1) // 2]
     if judge.basis == "measured":  # A preferred name must not bring a less trusted measurement.
-        twins = [case for case in twins
-                 if metrics.has_interval(case.summary) and len(case.distrust) <= len(named.distrust)]
+        twins = [
+            case for case in twins if metrics.has_interval(case.summary) and len(case.distrust) <= len(named.distrust)
+        ]
     preferred = [case for case in twins if case.is_default] or [case for case in twins if case.strategy == "robust"]
     return (preferred[0] if preferred else named).index
 
@@ -87,9 +105,16 @@ def _of_score(score: Score, judge: Judge) -> Headline:
 
     leaders = [row for row in score.rows if row.leads]
     named = to_name(leaders)
-    return Headline(score.compressor, score.outcome, "score", len(score.rankings), 0,
-                    (named.cases[0], *(row.cases[0] for row in leaders if row is not named)), named.change,
-                    *_runners_up(fastest_of, judge))
+    return Headline(
+        score.compressor,
+        score.outcome,
+        "score",
+        len(score.rankings),
+        0,
+        (named.cases[0], *(row.cases[0] for row in leaders if row is not named)),
+        named.change,
+        *_runners_up(fastest_of, judge),
+    )
 
 
 def _of_jobs_led(rankings: Sequence[Ranking]) -> Headline:
@@ -97,13 +122,23 @@ def _of_jobs_led(rankings: Sequence[Ranking]) -> Headline:
     leading = [row for ranking in decided for row in ranking.rows if row.leads]
     counts = Counter(row.label for row in leading)
     most = max(counts.values(), default=0)
-    leaders = tuple(next(row.case for row in leading if row.label == label)
-                    for label, count in counts.items() if count == most)
+    leaders = tuple(
+        next(row.case for row in leading if row.label == label) for label, count in counts.items() if count == most
+    )
     if not leaders:
         outcome = "alone" if all(ranking.outcome == "alone" for ranking in rankings) else "too_few_samples"
     elif len(leaders) == 1:
         outcome = "winner"
     else:
         outcome = "inconclusive" if any(ranking.outcome == "inconclusive" for ranking in decided) else "tie"
-    return Headline(rankings[0].compressor, outcome, "jobs_led", len(rankings), most,
-                    leaders or (rankings[0].rows[0].case,), None, None, None)
+    return Headline(
+        rankings[0].compressor,
+        outcome,
+        "jobs_led",
+        len(rankings),
+        most,
+        leaders or (rankings[0].rows[0].case,),
+        None,
+        None,
+        None,
+    )

@@ -16,12 +16,19 @@ def derived_verdict(judge: Judge) -> Verdict:
     jobs: dict[Hashable, dict[str, list[Case]]] = {}
     for case in judge.cases:
         jobs.setdefault(metrics.job_of(case), {}).setdefault(case.compressor, []).append(case)
-    rankings = sorted((ranking for number, job in enumerate(jobs.values()) for ranking in _job(number, job, judge)),
-                      key=lambda ranking: ranking.cases[0])
+    rankings = sorted(
+        (ranking for number, job in enumerate(jobs.values()) for ranking in _job(number, job, judge)),
+        key=lambda ranking: ranking.cases[0],
+    )
     compressors = sorted(dict.fromkeys(ranking.compressor for ranking in rankings if ranking.rows), key="none".__ne__)
     scored = tuple(score for compressor in compressors for score in scores(rankings, compressor, judge))
-    return Verdict(judge.basis, len(judge.launches), tuple(rankings), scored,
-                   tuple(headline(rankings, scored, compressor, judge) for compressor in compressors))
+    return Verdict(
+        judge.basis,
+        len(judge.launches),
+        tuple(rankings),
+        scored,
+        tuple(headline(rankings, scored, compressor, judge) for compressor in compressors),
+    )
 
 
 def _job(number: int, groups: dict[str, list[Case]], judge: Judge) -> list[Ranking]:
@@ -34,8 +41,9 @@ def _baseline(cases: Sequence[Case], judge: Judge) -> Case | None:
     """`recommend` measures a plan once, and skips ddp if an earlier strategy made its plan."""
     timed = list(filter(judge.has_step, cases))
     skipped = [case for case in cases if case.is_default and case.status == "skipped"]
-    return (next((case for case in timed if case.is_default), None)
-            or next((case for case in timed for ddp in skipped if same_plan(ddp, case)), None))
+    return next((case for case in timed if case.is_default), None) or next(
+        (case for case in timed for ddp in skipped if same_plan(ddp, case)), None
+    )
 
 
 def _ranking(number: int, cases: list[Case], baseline: Case | None, job_baseline: Case | None, judge: Judge) -> Ranking:
@@ -55,16 +63,34 @@ def _ranking(number: int, cases: list[Case], baseline: Case | None, job_baseline
     for (case, first), (place, leads, noisy) in zip(ordered, places, strict=True):
         change = judge.change(case, baseline) if baseline and baseline is not case else None
         low_ns, high_ns = judge.interval(case) or (None, None)
-        rows.append(RankedCase(
-            case.index, case.row.label, place, leads, None if case is first else first.index,
-            case.row.needs or Needs.DDP, judge.step(case), low_ns, high_ns, change,
-            judge.change(case, job_baseline) if job_baseline and job_baseline is not baseline else None,
-            _causes(case, baseline, change, judge) if baseline and change and change.verdict == "faster" else (),
-            noisy))
-    return Ranking(number, cases[0].compressor, tuple(case.index for case in cases), outcome,
-                   baseline.index if baseline else None, job_baseline.index if job_baseline else None,
-                   next(filter(None, (_bound(case, judge) for case, _ in ordered if not case.gathered_dtype)), None),
-                   _bound_change(baseline, judge) if baseline else None, tuple(rows))
+        rows.append(
+            RankedCase(
+                case.index,
+                case.row.label,
+                place,
+                leads,
+                None if case is first else first.index,
+                case.row.needs or Needs.DDP,
+                judge.step(case),
+                low_ns,
+                high_ns,
+                change,
+                judge.change(case, job_baseline) if job_baseline and job_baseline is not baseline else None,
+                _causes(case, baseline, change, judge) if baseline and change and change.verdict == "faster" else (),
+                noisy,
+            )
+        )
+    return Ranking(
+        number,
+        cases[0].compressor,
+        tuple(case.index for case in cases),
+        outcome,
+        baseline.index if baseline else None,
+        job_baseline.index if job_baseline else None,
+        next(filter(None, (_bound(case, judge) for case, _ in ordered if not case.gathered_dtype)), None),
+        _bound_change(baseline, judge) if baseline else None,
+        tuple(rows),
+    )
 
 
 def _bound(case: Case, judge: Judge) -> float | None:
@@ -79,8 +105,11 @@ def _bound_change(baseline: Case, judge: Judge) -> float | None:
 
 
 def _causes(case: Case, baseline: Case, change: Change, judge: Judge) -> tuple[GainCause, ...]:
-    parts = [found for own, base in zip(judge.in_launches(case), judge.in_launches(baseline), strict=True)
-             if (found := (_predicted_parts if judge.simulated else _measured_parts)(own, base))]
+    parts = [
+        found
+        for own, base in zip(judge.in_launches(case), judge.in_launches(baseline), strict=True)
+        if (found := (_predicted_parts if judge.simulated else _measured_parts)(own, base))
+    ]
     if len(parts) < len(judge.launches):
         return ()
     communication, overlap, compute, noise = map(fmean, zip(*parts, strict=True))

@@ -26,8 +26,13 @@ def _asked(result: Result) -> Advice:
     if not file.is_file():
         return Advice(f"{MISSING} To get it, make the page from a file instead of a pipe.")
     try:
-        done = subprocess.run([binary, "diagnose", file, "--advice", "--json"], stdin=subprocess.DEVNULL,
-                              capture_output=True, timeout=TIMEOUT_S, check=True)
+        done = subprocess.run(
+            [binary, "diagnose", file, "--advice", "--json"],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=TIMEOUT_S,
+            check=True,
+        )
         return advice_from(parse(done.stdout.decode(errors="replace"), binary), len(result.cases))
     except subprocess.TimeoutExpired:
         return Advice(f"{MISSING} `mergewise diagnose RESULT --advice` gave none within {TIMEOUT_S:g} s.")

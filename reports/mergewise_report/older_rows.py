@@ -18,7 +18,10 @@ _RATIO_TOLERANCE = 0.1
 
 # With the default cap, "auto" means a first cap of 1 MiB.
 _DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
-    "cap_bytes": (25 * MEBIBYTE,), "first_cap_bytes": ("auto", MEBIBYTE), "unit": ("tensor",), "caps": ("none",),
+    "cap_bytes": (25 * MEBIBYTE,),
+    "first_cap_bytes": ("auto", MEBIBYTE),
+    "unit": ("tensor",),
+    "caps": ("none",),
     "find_unused_parameters": ("false", False),
 }
 # Users' commands may have these names. Unlike the strategies, they have no options.
@@ -40,16 +43,24 @@ def derived_rows(launches: Sequence[Sequence[Case]], simulated: bool) -> tuple[C
         is_command = case.strategy.lower().replace("-", "_") in _SHARED_NAMES and not case.options
         kin = compressors.get(case.compressor_id, {})
         label = label_of(case.strategy + " (command)" * is_command, swept) + " (extended)" * _is_extended(case)
-        rows.append(replace(row, label=label, is_default=_is_default(case), replaces_built_in=is_command,
-                            swept=swept | differing(kin.get(case.compressor, {}), kin.values())))
+        rows.append(
+            replace(
+                row,
+                label=label,
+                is_default=_is_default(case),
+                replaces_built_in=is_command,
+                swept=swept | differing(kin.get(case.compressor, {}), kin.values()),
+            )
+        )
     return tuple(rows)
 
 
 def _is_default(case: Case) -> bool:
     # A model that needs find_unused_parameters has it without anybody naming it.
     implied = set() if case.named_options is None else {"find_unused_parameters"} - case.named_options.keys()
-    return case.strategy == "ddp" and all(own in _DDP_DEFAULTS.get(key, ()) or key in implied
-                                          for key, own in case.options.items())
+    return case.strategy == "ddp" and all(
+        own in _DDP_DEFAULTS.get(key, ()) or key in implied for key, own in case.options.items()
+    )
 
 
 def _is_extended(case: Case) -> bool:
@@ -139,8 +150,11 @@ def _missed_ratio(same: Sequence[Case]) -> float | None:
 def _unlabeled(same: Sequence[Case], simulated: bool) -> CaseRow:
     worst = max(same, key=lambda case: STATUSES.index(case.status))
     return CaseRow(
-        tuned={name: _distinct(case.tuned[name] for case in same if name in case.tuned)
-               for own in same for name in own.tuned},
+        tuned={
+            name: _distinct(case.tuned[name] for case in same if name in case.tuned)
+            for own in same
+            for name in own.tuned
+        },
         buckets=_distinct(len(case.plan.groups) for case in same if case.plan and case.plan.groups),
         status=worst.status,
         reason=worst.reason,
@@ -152,4 +166,5 @@ def _unlabeled(same: Sequence[Case], simulated: bool) -> CaseRow:
         half_weights=same[0].workload.grad_dtype == "fp32" and same[0].gathered_dtype in ("bf16", "fp16"),
         missed_ratio=_missed_ratio(same),
         link_slowed_by=_mean_factor([link.factor if (link := case.workload.slowed_link) else None for case in same]),
-        time_scale=_mean_factor([case.workload.time_scale for case in same]))
+        time_scale=_mean_factor([case.workload.time_scale for case in same]),
+    )

@@ -28,37 +28,69 @@ def placed(count: int, ordering: Callable[[int, int], str]) -> tuple[str, list[t
 
 
 def scores(rankings: Sequence[Ranking], compressor: str, judge: Judge) -> list[Score]:
-    ratios = {index: judge.cases[ranking.cases[0]].workload.requested_comm_ratio
-              for index, ranking in enumerate(rankings) if ranking.compressor == compressor}
-    found = [_score({index: rankings[index] for index, given in ratios.items() if ratio in (None, given)}, ratio, judge)
-             for ratio in (None, *sorted(set(filter(None, ratios.values())))) if len(ratios) > 1]
+    ratios = {
+        index: judge.cases[ranking.cases[0]].workload.requested_comm_ratio
+        for index, ranking in enumerate(rankings)
+        if ranking.compressor == compressor
+    }
+    found = [
+        _score({index: rankings[index] for index, given in ratios.items() if ratio in (None, given)}, ratio, judge)
+        for ratio in (None, *sorted(set(filter(None, ratios.values()))))
+        if len(ratios) > 1
+    ]
     return [score for score in found if score]
 
 
 def _score(rankings: dict[int, Ranking], ratio: float | None, judge: Judge) -> Score | None:
     cases = judge.cases
-    usable = {index: {row.label: row for row in reversed(ranking.rows) if cases[row.case].fits}
-              for index, ranking in rankings.items()}
-    named = dict.fromkeys(cases[index].row.label for ranking in rankings.values() if ranking.rows
-                          for index in ranking.cases)
+    usable = {
+        index: {row.label: row for row in reversed(ranking.rows) if cases[row.case].fits}
+        for index, ranking in rankings.items()
+    }
+    named = dict.fromkeys(
+        cases[index].row.label for ranking in rankings.values() if ranking.rows for index in ranking.cases
+    )
     labels = [label for label in named if any(label in rows for rows in usable.values())]
-    covered = {index: cases[ranking.baseline] for index, ranking in rankings.items()
-               if ranking.baseline is not None and cases[ranking.baseline].fits and len(usable[index]) == len(labels)
-               and not (ratio and cases[ranking.baseline].row.missed_ratio)}
+    covered = {
+        index: cases[ranking.baseline]
+        for index, ranking in rankings.items()
+        if ranking.baseline is not None
+        and cases[ranking.baseline].fits
+        and len(usable[index]) == len(labels)
+        and not (ratio and cases[ranking.baseline].row.missed_ratio)
+    }
     if not covered:
         return None
     own = {label: [cases[usable[index][label].case] for index in covered] for label in labels}
     bases = list(covered.values())
-    changes = {label: judge.mean_change(own[label], bases) for label in labels
-               if any(case is not base for case, base in zip(own[label], bases, strict=True))}
+    changes = {
+        label: judge.mean_change(own[label], bases)
+        for label in labels
+        if any(case is not base for case, base in zip(own[label], bases, strict=True))
+    }
     labels.sort(key=lambda label: changes[label].value if label in changes else 0)
     outcome, places = placed(
-        len(labels), lambda later, earlier: judge.mean_change(own[labels[later]], own[labels[earlier]]).verdict)
+        len(labels), lambda later, earlier: judge.mean_change(own[labels[later]], own[labels[earlier]]).verdict
+    )
     bounds = [rankings[index].bound_change for index in covered]
     return Score(
-        bases[0].compressor, ratio, tuple(covered), tuple(index for index in rankings if index not in covered),
-        tuple(label for label in named if label not in own), outcome,
+        bases[0].compressor,
+        ratio,
+        tuple(covered),
+        tuple(index for index in rankings if index not in covered),
+        tuple(label for label in named if label not in own),
+        outcome,
         None if None in bounds else math.expm1(fmean(math.log(max(1 + (bound or 0), 1e-300)) for bound in bounds)),
-        tuple(ScoredStrategy(label, tuple(case.index for case in own[label]), place, leads,
-                             max(usable[index][label].needs for index in covered), changes.get(label), noisy)
-              for label, (place, leads, noisy) in zip(labels, places, strict=True)))
+        tuple(
+            ScoredStrategy(
+                label,
+                tuple(case.index for case in own[label]),
+                place,
+                leads,
+                max(usable[index][label].needs for index in covered),
+                changes.get(label),
+                noisy,
+            )
+            for label, (place, leads, noisy) in zip(labels, places, strict=True)
+        ),
+    )

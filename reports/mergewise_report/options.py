@@ -27,6 +27,7 @@ def short_mebibytes(size: object) -> float | None:
 
 def label_of(name: str, options: Options) -> str:
     """Formats a name with its options as the label of a row has them."""
+
     def text(key: str, given: object) -> str:
         if not key.endswith("_bytes") or not isinstance(given, int) or not given:
             return typed(given)

@@ -8,8 +8,13 @@ from mergewise_report.results import Case, Result
 from mergewise_report.units import NBSP, between, duration, join_words, plural, ratio
 
 UNCHANGED = "unchanged"
-_VERDICTS = {"faster": "Faster", "no_difference": "No measurable difference", "slower": "Slower",
-             "inconclusive": "Undecided", "too_few_samples": "Too few samples to compare"}
+_VERDICTS = {
+    "faster": "Faster",
+    "no_difference": "No measurable difference",
+    "slower": "Slower",
+    "inconclusive": "Undecided",
+    "too_few_samples": "Too few samples to compare",
+}
 
 
 @dataclass(frozen=True)
@@ -77,8 +82,11 @@ def sweeps(result: Result) -> list[Sweep]:
     for cases in metrics.settings(result):
         firsts = [case for case in cases if case.sweep == UNCHANGED]
         for first, name in zip(firsts, metrics.display_names(firsts), strict=True):
-            others = [case for case in cases
-                      if case is not first and (case.strategy, case.options) == (first.strategy, first.options)]
+            others = [
+                case
+                for case in cases
+                if case is not first and (case.strategy, case.options) == (first.strategy, first.options)
+            ]
             compressor = "" if first.compressor == "none" else f", {first.compressor}"
             title = f"{first.workload.title}, batch {first.workload.batch}, {plural(first.ranks or 1, 'rank')}, {name}"
             if others:

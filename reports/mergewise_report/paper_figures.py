@@ -66,7 +66,8 @@ def _panel(title: str, chart: Bars, ident: str) -> Panel:
 def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     found: dict[tuple[str, str], dict[float, list[list[float]]]] = {}
     for cluster, algorithm, *cells in _rows(
-            paper, "cluster", "algorithm", "GPUs", "compute", *_METHODS.values(), "optimal"):
+        paper, "cluster", "algorithm", "GPUs", "compute", *_METHODS.values(), "optimal"
+    ):
         numbers = [number for number in map(_number, cells) if number and number > 0]
         if len(numbers) == len(cells):
             gpus, compute, *times = numbers
@@ -81,12 +82,14 @@ def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     for cluster, algorithm in sorted(found, key=lambda k: (clusters.index(k[0]), [*order, k[1]].index(k[1]))):
         # The chart divides compute alone by a time, so a compute time of 1 draws the median efficiency.
         *lines, optimal = (
-            tuple((int(gpus), 1 / median(model[index] for model in models))
-                  for gpus, models in sorted(found[cluster, algorithm].items()) if gpus >= 1)
+            tuple(
+                (int(gpus), 1 / median(model[index] for model in models))
+                for gpus, models in sorted(found[cluster, algorithm].items())
+                if gpus >= 1
+            )
             for index in range(len(_METHODS) + 1)
         )
-        curves = tuple(
-            scaling.Curve(name, colours[name], line, ()) for name, line in zip(_METHODS, lines, strict=True))
+        curves = tuple(scaling.Curve(name, colours[name], line, ()) for name, line in zip(_METHODS, lines, strict=True))
         if len(dict(optimal)) > 1:
             chart = scaling.Chart("efficiency", curves, optimal, dict.fromkeys(dict(optimal), 1.0), from_zero=True)
             drawing = canvas.Drawing(scaling, chart, f"{ident}p{len(panels) + 1}", canvas.NARROW)
@@ -98,13 +101,17 @@ def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
         "not have the numbers behind the paper's curves. The panels differ in the cost of an all-reduce: the paper's "
         "formulas stand next to the best algorithm that a link allows. wfbp is one all-reduce per tensor, single is "
         "one bucket (SyncEASGD), and mg_wfbp is the paper's rule. The dotted line is the best contiguous buckets.",
-        panels, columns=3)
+        panels,
+        columns=3,
+    )
 
 
 def _throughputs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     plans = [name for name in ("authors' plan", "fitted plan") if _table(paper, "published", name)]
-    labels = {"authors' plan": (_OURS, "ours, with the authors' plan"),
-              "fitted plan": ("compute-2" if len(plans) > 1 else _OURS, "ours, with a plan from the fitted costs")}
+    labels = {
+        "authors' plan": (_OURS, "ours, with the authors' plan"),
+        "fitted plan": ("compute-2" if len(plans) > 1 else _OURS, "ours, with a plan from the fitted costs"),
+    }
     series = [(_THEIRS, "theirs, measured"), *(labels[name] for name in plans)]
     found: dict[str, list[tuple[str, list[float | None]]]] = {}
     for model, link, gpus, *rates in _rows(paper, "network", "interconnect", "GPUs", "published", *plans):
@@ -115,18 +122,26 @@ def _throughputs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
         "Throughput of MG-WFBP, in samples per second",
         "The all-reduce cost is fitted to the paper's other two methods, so these bars are a real test. "
         "– has no prediction, and the table of the fit gives the reason.",
-        [_panel(title, Bars("samples/s", series, rows), f"{ident}p{index + 1}")
-         for index, (title, rows) in enumerate(predicted.items())],
-        series)
+        [
+            _panel(title, Bars("samples/s", series, rows), f"{ident}p{index + 1}")
+            for index, (title, rows) in enumerate(predicted.items())
+        ],
+        series,
+    )
 
 
 def _omgs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     steps = _rows(paper, "network", "all at once", "theirs: OMGS-SGD", "ours: OMGS-SGD")
     legend = [("forward", "one bucket, an input"), (_THEIRS, "OMGS-SGD, theirs"), (_OURS, "OMGS-SGD, ours")]
     yield PaperFigure(
-        "The step in the authors' own jobs", "The costs are fitted to the step with one bucket.",
-        [_panel(str(model), Bars("ms", legend, [("step", list(map(_number, times)))]), f"{ident}j{index}")
-         for index, (model, *times) in enumerate(steps)], legend)
+        "The step in the authors' own jobs",
+        "The costs are fitted to the step with one bucket.",
+        [
+            _panel(str(model), Bars("ms", legend, [("step", list(map(_number, times)))]), f"{ident}j{index}")
+            for index, (model, *times) in enumerate(steps)
+        ],
+        legend,
+    )
     columns = ("less than layer-wise", "less than at once")
     rows = _rows(paper, "device", "all-gather", "network", *columns)
     kinds = list(dict.fromkeys((device, costs) for device, costs, *_ in rows))
@@ -136,14 +151,18 @@ def _omgs(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     panels = []
     for index, title in enumerate(titles if rows else ()):
         savings = {(model, device, costs): _number(saved[index]) for device, costs, model, *saved in rows}
-        bars = [(str(model), [savings.get((model, *kind)) for kind in kinds])
-                for model in dict.fromkeys(row[2] for row in rows)]
+        bars = [
+            (str(model), [savings.get((model, *kind)) for kind in kinds])
+            for model in dict.fromkeys(row[2] for row in rows)
+        ]
         panels.append(_panel(title, Bars("%", series, bars), f"{ident}p{index}"))
     yield PaperFigure(
         "Iteration time that OMGS-SGD saves",
         "Each bar is our prediction for one type of GPU and one set of the authors' all-gather costs. "
         "These are not the jobs that the authors measured.",
-        panels, series)
+        panels,
+        series,
+    )
 
 
 def _mergecomp(paper: Paper, ident: str) -> Iterator[PaperFigure]:
@@ -156,12 +175,22 @@ def _mergecomp(paper: Paper, ident: str) -> Iterator[PaperFigure]:
     panels = []
     for index, (column, title) in enumerate(published.items()):
         at = names.index(column)  # Our number stands in the next column.
-        rows = [(str(row[names.index("compressor")]), [_number(value) for value in row[at:at + 2]])
-                for row in table.values if row[at] is not None and at + 1 < len(row)]
+        rows = [
+            (str(row[names.index("compressor")]), [_number(value) for value in row[at : at + 2]])
+            for row in table.values
+            if row[at] is not None and at + 1 < len(row)
+        ]
         if rows:
             panels.append(_panel(title, Bars("%", series, rows), f"{ident}p{index}"))
     yield PaperFigure(
         table.title,
-        " ".join(["The scaling factor is compute alone / iteration time, so longer bars are better.",
-                  "none is no compression.", *table.notes]),
-        panels, series)
+        " ".join(
+            [
+                "The scaling factor is compute alone / iteration time, so longer bars are better.",
+                "none is no compression.",
+                *table.notes,
+            ]
+        ),
+        panels,
+        series,
+    )

@@ -5,10 +5,17 @@ from dataclasses import dataclass
 
 # Programs read the columns by their names, so the file keeps them and only the page has the field's words.
 _HEADINGS = {
-    "network": "model", "box": "node", "groups": "buckets", "authors' groups": "authors' buckets",
-    "fitted groups": "fitted buckets", "one group": "one bucket", "over WFBP": "speedup over WFBP",
-    "over SyncEASGD": "speedup over SyncEASGD", "over the better": "speedup over both",
-    "less than layer-wise": "saved against layer-wise", "less than at once": "saved against all at once",
+    "network": "model",
+    "box": "node",
+    "groups": "buckets",
+    "authors' groups": "authors' buckets",
+    "fitted groups": "fitted buckets",
+    "one group": "one bucket",
+    "over WFBP": "speedup over WFBP",
+    "over SyncEASGD": "speedup over SyncEASGD",
+    "over the better": "speedup over both",
+    "less than layer-wise": "saved against layer-wise",
+    "less than at once": "saved against all at once",
 }
 
 

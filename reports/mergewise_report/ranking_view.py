@@ -14,8 +14,11 @@ from mergewise_report.verdict import Change
 
 _SHADES = (0.03, 0.10, 0.30)  # The shade of a change deepens at these magnitudes.
 _REMARKS = {"no_difference": "a tie", "inconclusive": "too noisy", "too_few_samples": "too few samples"}
-_CAUSES = {"communication": ("less communication", "more communication"), "overlap": ("more overlap", "less overlap"),
-           "compute": ("faster compute", "slower compute")}
+_CAUSES = {
+    "communication": ("less communication", "more communication"),
+    "overlap": ("more overlap", "less overlap"),
+    "compute": ("faster compute", "slower compute"),
+}
 
 
 @dataclass(frozen=True)
@@ -83,11 +86,19 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
         change, remark = _change(row, section, result) if based else (change_text(row.longer), "")
         low, high = row.interval or (0, 0)
         return Line(
-            row, DASH if row.place is None else f"{'=' * row.shared}{row.place}",
-            strategy_descriptions.of_case(row.case) if is_new else "", _tags(row, section), _parts(row, end),
+            row,
+            DASH if row.place is None else f"{'=' * row.shared}{row.place}",
+            strategy_descriptions.of_case(row.case) if is_new else "",
+            _tags(row, section),
+            _parts(row, end),
             (100 * low / end, 100 * (min(high, end) - low) / end) if row.interval and low < end else None,
-            max(row.step_ns or 0, high) > end, duration(row.step_ns, 4, unit), change, remark, shade_of(row.change),
-            buckets.of_row(row, result) if row.case.plan and row.case.plan.groups else None)
+            max(row.step_ns or 0, high) > end,
+            duration(row.step_ns, 4, unit),
+            change,
+            remark,
+            shade_of(row.change),
+            buckets.of_row(row, result) if row.case.plan and row.case.plan.groups else None,
+        )
 
     def bound(section: Section) -> Bound | None:
         ranking = section.ranking
@@ -97,14 +108,23 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
         change = ranking.bound_change if is_comparable else None
         # A measured step has costs that the bound leaves out, so the verdict compares two predictions.
         base = None if change is None or change <= -1 or result.simulated else ranking.bound_ns / (1 + change)
-        return Bound(100 * ranking.bound_ns / end, duration(ranking.bound_ns, 4, unit), change_text(change),
-                     duration(base, 4, unit) if base else "", section.rows[0].case.bounded_messages)
+        return Bound(
+            100 * ranking.bound_ns / end,
+            duration(ranking.bound_ns, 4, unit),
+            change_text(change),
+            duration(base, 4, unit) if base else "",
+            section.rows[0].case.bounded_messages,
+        )
 
     return RankingView(
         _against(based, result),
-        [Group(words.scope(section.ranking.compressor), [line(row, section) for row in section.rows], bound(section))
-         for section in sections],
-        bars.legend(timed), [_gain(row, len(sections) > 1) for row in timed if row.entry and row.entry.causes])
+        [
+            Group(words.scope(section.ranking.compressor), [line(row, section) for row in section.rows], bound(section))
+            for section in sections
+        ],
+        bars.legend(timed),
+        [_gain(row, len(sections) > 1) for row in timed if row.entry and row.entry.causes],
+    )
 
 
 def _against(based: Sequence[Section], result: Result) -> str:
@@ -150,14 +170,17 @@ def _parts(row: Row, end: float) -> list[tuple[str, float]]:
 
 def _gain(row: Row, has_compressors: bool) -> tuple[str, str]:
     assert row.entry
-    causes = [f"{duration(abs(cause.saved_ns))} {_CAUSES[cause.cause][cause.saved_ns < 0]}"
-              for cause in row.entry.causes]
+    causes = [
+        f"{duration(abs(cause.saved_ns))} {_CAUSES[cause.cause][cause.saved_ns < 0]}" for cause in row.entry.causes
+    ]
     return row.full_name if has_compressors else row.name, ", ".join(causes)
 
 
 def launches_note(result: Result) -> str:
     if not result.launches:
         return ""
-    return (f"The rankings, scores and curves pool {plural(len(result.launches), 'launch', 'launches')}, and their "
-            "intervals are those between the launches. The timelines, the advice, the samples, and the parts of the "
-            "bars are those of the first launch." + "".join(f" {note}" for note in result.notes))
+    return (
+        f"The rankings, scores and curves pool {plural(len(result.launches), 'launch', 'launches')}, and their "
+        "intervals are those between the launches. The timelines, the advice, the samples, and the parts of the "
+        "bars are those of the first launch." + "".join(f" {note}" for note in result.notes)
+    )

@@ -42,8 +42,11 @@ class Workload:
 
     @property
     def title(self) -> str:
-        return self.name + (f" at ratio {self.requested_comm_ratio:g}" if self.requested_comm_ratio else "") + (
-            f" of {self.ratio_of}" if self.ratio_of else "")
+        return (
+            self.name
+            + (f" at ratio {self.requested_comm_ratio:g}" if self.requested_comm_ratio else "")
+            + (f" of {self.ratio_of}" if self.ratio_of else "")
+        )
 
 
 @dataclass(frozen=True)
@@ -277,5 +280,9 @@ class Result:
     @property
     def workload_keys(self) -> set[str]:
         workloads = self.config.get("workloads")
-        return {key for entry in (workloads if isinstance(workloads, list) else ()) if isinstance(entry, dict)
-                for key in entry}
+        return {
+            key
+            for entry in (workloads if isinstance(workloads, list) else ())
+            if isinstance(entry, dict)
+            for key in entry
+        }

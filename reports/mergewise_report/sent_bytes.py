@@ -17,8 +17,14 @@ def sent_bytes(case: Node) -> float | None:
         return counted
     ranks = (not case["link"].is_null() and case["link"].get("ranks").whole()) or case["ranks"].whole()
     size = case["workload"]["bytes"].whole()
-    if (not ranks or size is None or case["status"].value not in ("ok", "partial")
-            or case["compressor"].value != "none" or case["strategy"].value == "fsdp"
-            or not case["plan"].is_null() and case["plan"].get("zero_waits").value):
+    if (
+        not ranks
+        or size is None
+        or case["status"].value not in ("ok", "partial")
+        or case["compressor"].value != "none"
+        or case["strategy"].value == "fsdp"
+        or not case["plan"].is_null()
+        and case["plan"].get("zero_waits").value
+    ):
         return None
     return all_reduce_bytes(size, ranks)  # A reduce-scatter and an all-gather send as much.

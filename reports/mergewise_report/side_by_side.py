@@ -22,8 +22,20 @@ _LONGEST = 60
 _SETTINGS = ("variables.", "interfaces.", "commands.", "config.")
 _NAMED_ELSEWHERE = ("config.link.a_us", "config.link.gbps", *CHOOSING_CASES)
 # These come last, because a more telling fact often differs with them.
-_DETAILS = ("machine.link_gbps", "machine.cores", "scripts.", "plan_files.", "version.nccl", "version.cu",
-            "version.commit", "version.method", "ranks", "machine.memory_bytes", "models", "repeats")
+_DETAILS = (
+    "machine.link_gbps",
+    "machine.cores",
+    "scripts.",
+    "plan_files.",
+    "version.nccl",
+    "version.cu",
+    "version.commit",
+    "version.method",
+    "ranks",
+    "machine.memory_bytes",
+    "models",
+    "repeats",
+)
 _AXES = ("ranks", "accelerator", "cluster", "gbps")
 
 
@@ -58,6 +70,7 @@ def _link(result: Result) -> str:
 
 def _facts(result: Result) -> dict[str, str]:
     """Returns what may set a result apart, the most telling first."""
+
     def listing(values: object, form: str = "{}") -> str:
         distinct = dict.fromkeys(map(str, filter(None, values if isinstance(values, list) else [values])))
         return form.format(", ".join(distinct)) if distinct else ""
@@ -69,16 +82,22 @@ def _facts(result: Result) -> dict[str, str]:
 
     cases, facts = result.cases, result.facts
     # What a simulation assumed shows in its cases.
-    settings = {name.partition(".")[2]: value for group in _SETTINGS * (not result.simulated)
-                for name, value in flattened(facts) if name.startswith(group) and not name.startswith(_NAMED_ELSEWHERE)}
+    settings = {
+        name.partition(".")[2]: value
+        for group in _SETTINGS * (not result.simulated)
+        for name, value in flattened(facts)
+        if name.startswith(group) and not name.startswith(_NAMED_ELSEWHERE)
+    }
     return {
-        "basis": "predicted" if result.simulated else "measured", "GPU": of_machine("gpu", "gpu", "name"),
+        "basis": "predicted" if result.simulated else "measured",
+        "GPU": of_machine("gpu", "gpu", "name"),
         "described GPU": listing([case.accelerator for case in cases]),
         "cluster": listing([case.cluster for case in cases]),
         "stated rate": listing([case.gbps and f"{case.gbps:g}" for case in cases], "{} Gbit/s"),
         "ranks": listing([case.ranks for case in cases], "{} ranks"),
         "NCCL": listing([case.communicator.nccl_version for case in cases], "NCCL {}"),
-        "network": listing(facts.get("nccl_network")), "link": _link(result),
+        "network": listing(facts.get("nccl_network")),
+        "link": _link(result),
         "slowed link": "slowed link" * any(case.row.link_slowed_by for case in cases),
         **{key: shorten(f"{key}={value}", _LONGEST) for key, value in settings.items()},
         "processor": of_machine("processor", "processor", "model"),
@@ -86,9 +105,14 @@ def _facts(result: Result) -> dict[str, str]:
         "driver": listing(facts.get("version.driver"), "driver {}"),
         "version": listing(facts.get("version.mergewise"), "Mergewise {}"),
         "name": result.name,
-        **{name: shorten(f"{name}={value}", _LONGEST) for group in _DETAILS * (not result.simulated)
-           for name, value in flattened(facts) if name.startswith(group) and value},
-        "host": of_machine("host", "host", "name")}
+        **{
+            name: shorten(f"{name}={value}", _LONGEST)
+            for group in _DETAILS * (not result.simulated)
+            for name, value in flattened(facts)
+            if name.startswith(group) and value
+        },
+        "host": of_machine("host", "host", "name"),
+    }
 
 
 def _columns(results: Sequence[Result]) -> list[list[str]]:
@@ -105,8 +129,14 @@ def _columns(results: Sequence[Result]) -> list[list[str]]:
 def _key(case: Case, axes: list[str]) -> Hashable:
     """Each cluster fits its own batch to a ratio, so the ratio names such a job."""
     work = case.workload
-    return (work.title, None if work.requested_comm_ratio else work.batch, work.bytes, work.grad_dtype, case.sweep,
-            *(getattr(case, axis) for axis in axes))
+    return (
+        work.title,
+        None if work.requested_comm_ratio else work.batch,
+        work.bytes,
+        work.grad_dtype,
+        case.sweep,
+        *(getattr(case, axis) for axis in axes),
+    )
 
 
 def _jobs(result: Result, compressor: str, axes: list[str]) -> dict[Hashable, _Job]:
@@ -116,8 +146,11 @@ def _jobs(result: Result, compressor: str, axes: list[str]) -> dict[Hashable, _J
     for index, ranking in enumerate(result.verdict.rankings):
         if ranking.compressor == compressor and ranking.baseline is not None and index not in left_out:
             case = result.cases[ranking.baseline]
-            rows = {result.cases[row.case].row.label: row for row in reversed(ranking.rows)
-                    if result.cases[row.case].fits and (row.change or row.case == ranking.baseline)}
+            rows = {
+                result.cases[row.case].row.label: row
+                for row in reversed(ranking.rows)
+                if result.cases[row.case].fits and (row.change or row.case == ranking.baseline)
+            }
             if rows:
                 jobs[_key(case, axes)] = _Job(index, case.workload.title, rows)
     return jobs
@@ -127,8 +160,16 @@ def _stored_change(result: Result, jobs: list[_Job], label: str) -> Change | Non
     """Returns the change with its interval, if the result has one for exactly these jobs."""
     if len(jobs) == 1:
         return jobs[0].rows[label].change
-    return next((row.change for score in result.verdict.scores if set(score.rankings) == {job.ranking for job in jobs}
-                 for row in score.rows if result.cases[row.cases[0]].row.label == label), None)
+    return next(
+        (
+            row.change
+            for score in result.verdict.scores
+            if set(score.rankings) == {job.ranking for job in jobs}
+            for row in score.rows
+            if result.cases[row.cases[0]].row.label == label
+        ),
+        None,
+    )
 
 
 def _score(result: Result, jobs: list[_Job], label: str) -> tuple[float, Cell]:
@@ -146,11 +187,16 @@ def _group(results: Sequence[Result], compressor: str, shared: list[list[_Job]])
     rows = [pair for jobs in shared for job in jobs for pair in job.rows.items()]
     needs = {label: row.needs for label, row in sorted(rows, key=lambda pair: pair[1].needs)}  # The greatest one stays.
     baselines = {label: DEFAULT_NAME for label, row in rows if row.change is None}
-    scores = {label: [_score(result, jobs, label) for result, jobs in zip(results, shared, strict=True)]
-              for label in needs}
-    return Group(words.scope(compressor), [
-        (baselines.get(label, label), needs[label].remark, [cell for _, cell in scores[label]])
-        for label in sorted(scores, key=lambda label: [value for value, _ in scores[label]])])
+    scores = {
+        label: [_score(result, jobs, label) for result, jobs in zip(results, shared, strict=True)] for label in needs
+    }
+    return Group(
+        words.scope(compressor),
+        [
+            (baselines.get(label, label), needs[label].remark, [cell for _, cell in scores[label]])
+            for label in sorted(scores, key=lambda label: [value for value, _ in scores[label]])
+        ],
+    )
 
 
 def table(results: Sequence[Result]) -> Table | None:
@@ -165,5 +211,8 @@ def table(results: Sequence[Result]) -> Table | None:
         if keys := [key for key in jobs[0] if all(key in own for own in jobs)]:
             groups.append(_group(results, compressor, [[own[key] for key in keys] for own in jobs]))
             titles |= {key: jobs[0][key].title for key in keys}
-    return Table(_columns(results), groups,
-                 f"{plural(len(titles), 'job')}: {listed(list(dict.fromkeys(titles.values())), 6, '; ')}")
+    return Table(
+        _columns(results),
+        groups,
+        f"{plural(len(titles), 'job')}: {listed(list(dict.fromkeys(titles.values())), 6, '; ')}",
+    )

@@ -13,8 +13,12 @@ MAX_RANKS = 32
 MAX_LINKS = 16
 # The shades begin at these parts of the iteration, so that the noise of a healthy run stays pale.
 _STEPS = (0.01, 0.03, 0.1, 0.25)
-_TITLES = {"late_rank": "Late rank:", "slow_link": "Slow link:", "long_latency": "Long latency:",
-           "other_interface": "Other interface:"}
+_TITLES = {
+    "late_rank": "Late rank:",
+    "slow_link": "Slow link:",
+    "long_latency": "Long latency:",
+    "other_interface": "Other interface:",
+}
 
 
 @dataclass(frozen=True)

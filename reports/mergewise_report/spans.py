@@ -51,8 +51,10 @@ def covered_time(spans: Iterable[Span]) -> float:
 
 def with_gathers(spans: tuple[Span, ...], buckets: int) -> tuple[Span, ...]:
     """Marks the all-gathers of an FSDP step. Its plan lists them after the reductions of its `buckets`."""
-    return tuple(replace(span, activity="all_gather") if span.lane == "communication" and span.group >= buckets
-                 else span for span in spans)
+    return tuple(
+        replace(span, activity="all_gather") if span.lane == "communication" and span.group >= buckets else span
+        for span in spans
+    )
 
 
 def _stages(node: Node, lane: str, group: int) -> tuple[Span, ...]:

@@ -21,9 +21,15 @@ class Rotation:
         if not self.start_ns:
             return spans
         return tuple(
-            replace(span, begin_ns=begin, end_ns=end, stages=tuple(
-                stage for stage in self.spans(span.stages) if begin <= stage.begin_ns < end))
-            for span in spans for begin, end in self._pieces(span.begin_ns, span.end_ns))
+            replace(
+                span,
+                begin_ns=begin,
+                end_ns=end,
+                stages=tuple(stage for stage in self.spans(span.stages) if begin <= stage.begin_ns < end),
+            )
+            for span in spans
+            for begin, end in self._pieces(span.begin_ns, span.end_ns)
+        )
 
     def marks(self, marks: Iterable[Mark]) -> tuple[Mark, ...]:
         return tuple(Mark(mark.cause, *piece) for mark in marks for piece in self._pieces(mark.begin_ns, mark.end_ns))
@@ -38,8 +44,10 @@ class Rotation:
 
 
 def rotation_of(spans: tuple[Span, ...]) -> Rotation:
-    forward, backward = (min((span.begin_ns for span in spans if span.activity == activity), default=None)
-                         for activity in ("forward", "backward"))
+    forward, backward = (
+        min((span.begin_ns for span in spans if span.activity == activity), default=None)
+        for activity in ("forward", "backward")
+    )
     if forward is None or backward is None or forward <= backward:
         return Rotation()
     return Rotation(forward, max(span.end_ns for span in spans))

@@ -43,10 +43,14 @@ def verdict_from(node: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
         if counts[index] != 1:
             node["rankings"].fail(f"has case {index} {counts[index]} times, expected once; {_REMEDY}")
     ranked = {row.case for ranking in rankings for row in ranking.rows}
-    return Verdict(basis, _count(node["launches"]), rankings,
-                   tuple(_score(item, rankings, cases) for item in node["scores"].items()),
-                   tuple(_headline(item, ranked) for item in node["headlines"].items()),
-                   tuple(_cluster(item, timed, len(cases)) for item in node.get("clusters").items()))
+    return Verdict(
+        basis,
+        _count(node["launches"]),
+        rankings,
+        tuple(_score(item, rankings, cases) for item in node["scores"].items()),
+        tuple(_headline(item, ranked) for item in node["headlines"].items()),
+        tuple(_cluster(item, timed, len(cases)) for item in node.get("clusters").items()),
+    )
 
 
 def rows_from(verdict: Node, count: int) -> tuple[CaseRow, ...]:
@@ -85,8 +89,9 @@ def _ranking(node: Node, all_cases: Sequence[Case], timed: set[int]) -> Ranking:
     cases = tuple(item.index(count, "cases") for item in node["cases"].items())
     if not cases:
         node["cases"].fail(f"is empty, expected the cases of a job; {_REMEDY}")
-    with_row = {_case(item["case"], timed.intersection(cases), "a timed case of this ranking")
-                for item in node["rows"].items()}
+    with_row = {
+        _case(item["case"], timed.intersection(cases), "a timed case of this ranking") for item in node["rows"].items()
+    }
     if len(with_row) < len(node["rows"].items()):
         node["rows"].fail(f"has a case twice, expected each once; {_REMEDY}")
     return Ranking(
@@ -124,15 +129,18 @@ def _row(node: Node, with_row: set[int], cases: Sequence[Case]) -> RankedCase:
         high_ns=node["high_ns"].number(),
         change=_change(node["change"]),
         job_change=_change(node.get("job_change")),
-        causes=tuple(GainCause(_choice(item["cause"], CAUSES), _number(item["saved_ns"]))
-                     for item in node["causes"].items()),
+        causes=tuple(
+            GainCause(_choice(item["cause"], CAUSES), _number(item["saved_ns"])) for item in node["causes"].items()
+        ),
         noisy=node.get("noisy").flag(),
     )
 
 
 def _score(node: Node, rankings: Sequence[Ranking], cases: Sequence[Case]) -> Score:
-    covered, left_out = (tuple(item.index(len(rankings), "rankings") for item in node[key].items())
-                         for key in ("rankings", "left_out_rankings"))
+    covered, left_out = (
+        tuple(item.index(len(rankings), "rankings") for item in node[key].items())
+        for key in ("rankings", "left_out_rankings")
+    )
     with_row = [{row.case for row in rankings[index].rows} for index in covered]
     return Score(
         compressor=node["compressor"].required_text(),
@@ -217,8 +225,9 @@ def _change_pair(node: Node) -> ChangePair:
 def _change(node: Node) -> Change | None:
     if node.is_null():
         return None
-    return Change(_fraction(node["value"]), node["low"].number(), node["high"].number(),
-                  _choice(node["verdict"], ORDERINGS))
+    return Change(
+        _fraction(node["value"]), node["low"].number(), node["high"].number(), _choice(node["verdict"], ORDERINGS)
+    )
 
 
 def _case(node: Node, allowed: set[int], expected: str) -> int:

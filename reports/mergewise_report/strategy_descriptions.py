@@ -45,5 +45,6 @@ def of_case(case: Case) -> str:
 
 def explained(cases: Iterable[Case]) -> list[tuple[str, str]]:
     """Returns (name, description) for each strategy of the cases. Unknown strategies are omitted."""
-    return list({case.name if case.is_default else case.strategy: of_case(case)
-                 for case in cases if of_case(case)}.items())
+    return list(
+        {case.name if case.is_default else case.strategy: of_case(case) for case in cases if of_case(case)}.items()
+    )

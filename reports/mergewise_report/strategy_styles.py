@@ -8,8 +8,26 @@ from mergewise_report.figures.canvas import SERIES
 
 # The position is the colour in report.css, so a new strategy goes to the end.
 KNOWN = (
-    "wfbp", "single", "ddp", "horovod", "mg_wfbp", "bytescheduler", "dear", "mergecomp", "tuned", "optimal", "omgs",
-    "plan", "megatron", "deepspeed", "xla", "saturation", "fsdp", "robust", "priority", "deferred_gather",
+    "wfbp",
+    "single",
+    "ddp",
+    "horovod",
+    "mg_wfbp",
+    "bytescheduler",
+    "dear",
+    "mergecomp",
+    "tuned",
+    "optimal",
+    "omgs",
+    "plan",
+    "megatron",
+    "deepspeed",
+    "xla",
+    "saturation",
+    "fsdp",
+    "robust",
+    "priority",
+    "deferred_gather",
 )
 
 
@@ -22,8 +40,9 @@ def of(strategies: Mapping[str, str]) -> dict[str, int]:
     variants: dict[str, list[str]] = {}
     for name in sorted(strategies):
         variants.setdefault(strategies[name], []).append(name)
-    return {name: _colour(strategy) + SERIES * index
-            for strategy, own in variants.items() for index, name in enumerate(own)}
+    return {
+        name: _colour(strategy) + SERIES * index for strategy, own in variants.items() for index, name in enumerate(own)
+    }
 
 
 def _colour(strategy: str) -> int:

@@ -38,14 +38,26 @@ def _duration(text: str) -> float:
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--base", metavar="COMMAND", help="baseline command, run by sh -c; {out} is replaced by an "
-                        "empty directory for its results; without {out}, its standard output is read")
+    parser.add_argument(
+        "--base",
+        metavar="COMMAND",
+        help="baseline command, run by sh -c; {out} is replaced by an "
+        "empty directory for its results; without {out}, its standard output is read",
+    )
     parser.add_argument("--new", metavar="COMMAND", help="command to compare with the baseline")
-    parser.add_argument("-o", "--out", "--output", type=Path, default=Path("out/ab"), metavar="DIR",
-                        help="directory for the files of all runs (default: out/ab)")
+    parser.add_argument(
+        "-o",
+        "--out",
+        "--output",
+        type=Path,
+        default=Path("out/ab"),
+        metavar="DIR",
+        help="directory for the files of all runs (default: out/ab)",
+    )
     parser.add_argument("--resume", action="store_true", help="resume from the runs in that directory")
-    parser.add_argument("--timeout", type=_duration, default="6h", metavar="TIME",
-                        help="timeout for one run (default: 6h)")
+    parser.add_argument(
+        "--timeout", type=_duration, default="6h", metavar="TIME", help="timeout for one run (default: 6h)"
+    )
     parser.add_argument("--seed", type=int, metavar="N", help="random seed for the order of runs (default: a new one)")
     output.add_pairing(parser)
     output.add_outputs(parser)
@@ -78,8 +90,7 @@ class _Session:
         self.read = 0  # The number of runs that have been read.
 
     def look(self, pairs: int, alpha: float) -> list[Row]:
-        """Runs or reads benchmarks until there are `pairs` pairs, and compares them at the significance level `alpha`.
-        """
+        """Runs or reads benchmarks until there are `pairs` pairs, and compares them at the significance level `alpha`."""
         for index in range(self.read, 2 * pairs):
             side = self.state.order[index]
             directory = self.options.out / side / f"{index // 2 + 1:02}"
@@ -99,21 +110,31 @@ class _Session:
         whole = {side: list(chain(*self.found[side])) for side in SIDES}
         tests = repeated_tables.tests_to_split(*whole.values())
         self.unpooled = {side: repeated_tables.split(whole[side], tests) for side in SIDES}
-        base, new = ([pooled_measurement(case) for found in self.found[side]
-                      for case in by_case(repeated_tables.split(found, tests)).values()] for side in SIDES)
+        base, new = (
+            [
+                pooled_measurement(case)
+                for found in self.found[side]
+                for case in by_case(repeated_tables.split(found, tests)).values()
+            ]
+            for side in SIDES
+        )
         return compare(base, new, self.state.threshold, self.state.match, alpha, self.outliers)
 
     def notes(self) -> list[Note]:
-        return [note for side, other in (SIDES, SIDES[::-1])
-                for note in notes_of(side, self.unpooled[side], self.left_out[side], self.unpooled[other])
-                ] + self.outliers
+        return [
+            note
+            for side, other in (SIDES, SIDES[::-1])
+            for note in notes_of(side, self.unpooled[side], self.left_out[side], self.unpooled[other])
+        ] + self.outliers
 
     def _announce(self, index: int, pairs: int) -> None:
         line = f"pair {index // 2 + 1} of {pairs}, {self.state.order[index]}"
         line += ", confirming what looks slower" if pairs == sequential_testing.CONFIRMED else ""
         if self.state.seconds:
-            left, most = (timedelta(seconds=round((2 * count - index) * fmean(self.state.seconds)))
-                          for count in (pairs, sequential_testing.CONFIRMED))
+            left, most = (
+                timedelta(seconds=round((2 * count - index) * fmean(self.state.seconds)))
+                for count in (pairs, sequential_testing.CONFIRMED)
+            )
             line += f": {left} left" + (f", at most {most}" if most > left else "")
         with suppress(OSError):  # A closed pipe does not stop the measuring.
             print(line, file=sys.stderr, flush=True)
@@ -138,8 +159,10 @@ class _Session:
             for log in filter(Path.exists, (stdout, stderr)):
                 command_runner.show_last_lines(log)
             kept = ab_directory.set_aside([directory, stdout, stderr], out / "unfinished", f"{name}-")
-            raise NotMeasured(f"the {side} command `{command}` {failure}; its files are in {kept}, and `mergewise ab "
-                              f"--resume --out {shlex.quote(str(out))}` continues after the finished runs")
+            raise NotMeasured(
+                f"the {side} command `{command}` {failure}; its files are in {kept}, and `mergewise ab "
+                f"--resume --out {shlex.quote(str(out))}` continues after the finished runs"
+            )
         self.state.seconds.append(time.monotonic() - begin)
         ab_directory.save(out, self.state)
         return found
@@ -158,6 +181,11 @@ def run(options: argparse.Namespace) -> int:
         state = _state(options, commands, resumes)
         session = _Session(options, state)
         rows = sequential_testing.decide(session.look)
-    comparison = Comparison(*output.labels(options, options.out / "base", options.out / "new"), rows, state.threshold,
-                            notes=session.notes(), sides={side: side_of(session.unpooled[side]) for side in SIDES})
+    comparison = Comparison(
+        *output.labels(options, options.out / "base", options.out / "new"),
+        rows,
+        state.threshold,
+        notes=session.notes(),
+        sides={side: side_of(session.unpooled[side]) for side in SIDES},
+    )
     return output.publish(comparison, options)

@@ -71,8 +71,12 @@ def begin(directory: Path, commands: dict[str, str], seed: int) -> State:
         raise BadInput(f"{taken[0]} exists and was not written by `mergewise ab`: choose another --out")
     draws = random.Random(seed)
     # Each side goes first in one of every two pairs, so that the order cannot favour a side by chance.
-    order = [side for _ in range(0, sequential_testing.CONFIRMED, 2) for pair in draws.sample([SIDES, SIDES[::-1]], 2)
-             for side in pair]
+    order = [
+        side
+        for _ in range(0, sequential_testing.CONFIRMED, 2)
+        for pair in draws.sample([SIDES, SIDES[::-1]], 2)
+        for side in pair
+    ]
     return State(commands, seed, order)
 
 

@@ -20,9 +20,21 @@ from mergewise_track.problems import Problem
 Fields = dict[str, str]
 
 # The fields of a case that are not strategy options, each with its format in the case's name.
-PARTS = {"name": "{}", "strategy": "{}", "workload": " on {}", "batch": ", batch {}", "grad_dtype": ", {} gradients",
-         "comm_ratio": ", comm_ratio {}", "compressor": ", {}", "accelerator": ", {}", "cluster": ", {}",
-         "gbps": " at {} Gbit/s", "sweep": ", {}", "file": " ({})", "ranks": ", {} ranks"}
+PARTS = {
+    "name": "{}",
+    "strategy": "{}",
+    "workload": " on {}",
+    "batch": ", batch {}",
+    "grad_dtype": ", {} gradients",
+    "comm_ratio": ", comm_ratio {}",
+    "compressor": ", {}",
+    "accelerator": ", {}",
+    "cluster": ", {}",
+    "gbps": " at {} Gbit/s",
+    "sweep": ", {}",
+    "file": " ({})",
+    "ranks": ", {} ranks",
+}
 # This dtype is omitted from a case's fields, so that the case pairs with files that have no dtype.
 USUAL_DTYPE = "fp32"
 GPU_NUMBERS = "GPU numbers"  # The key of the software that lists the devices of an NVBench file, in its order.

@@ -43,8 +43,10 @@ class Cause:
 
     @property
     def sentences(self) -> list[str]:
-        found = [f"Changed {aspect}: {'; '.join(own if isinstance(own, str) else own.short for own in changes)}."
-                 for aspect, changes in self.changed.items()]
+        found = [
+            f"Changed {aspect}: {'; '.join(own if isinstance(own, str) else own.short for own in changes)}."
+            for aspect, changes in self.changed.items()
+        ]
         found += [f"No change found in: {', '.join(self.unchanged)}."] * bool(self.unchanged)
         if self.varying:
             found.append(f"These vary, but do not separate the slow runs from the fast: {', '.join(self.varying)}.")
@@ -53,8 +55,9 @@ class Cause:
             unknown = [*unknown, "the split into compute and communication"]
         else:
             least = _NEGLIGIBLE * abs(self.compute_ns + self.exposed_ns)
-            compute, exposed = (_signed(ns) if abs(ns) > least else "is unchanged"
-                                for ns in (self.compute_ns, self.exposed_ns))
+            compute, exposed = (
+                _signed(ns) if abs(ns) > least else "is unchanged" for ns in (self.compute_ns, self.exposed_ns)
+            )
             found.insert(0, f"Compute {compute}, cost of communication {exposed}.")
         return found + [f"These are not recorded: {', '.join(unknown)}."] * bool(unknown)
 
@@ -96,8 +99,10 @@ def _plan_changes(old: Sequence[Details], new: Sequence[Details]) -> list[str] |
     usual, count = after.most_common(1)[0]
     if count / after.total() - before[usual] / before.total() < 0.5:
         return []
-    return [f"{_buckets_text(buckets_by_plan(new).get(usual))} in {before[usual]} of {before.total()} runs before, "
-            f"and in {count} of {after.total()} now"]
+    return [
+        f"{_buckets_text(buckets_by_plan(new).get(usual))} in {before[usual]} of {before.total()} runs before, "
+        f"and in {count} of {after.total()} now"
+    ]
 
 
 def _amount_text(key: str, value: float) -> str:

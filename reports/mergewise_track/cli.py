@@ -17,8 +17,10 @@ from mergewise_track.cases import escape_ci_commands, printable
 from mergewise_track.errors import BadInput, NotMeasured
 from mergewise_track.examples import EXAMPLES
 
-_EXIT_CODES = ("Exit codes: 0 success; 1 a case is slower, differs or is missing, or a new run died; 2 bad input or "
-               "usage; 3 too little was measured or decided, or some hosts are far slower. See docs/tracking.md.")
+_EXIT_CODES = (
+    "Exit codes: 0 success; 1 a case is slower, differs or is missing, or a new run died; 2 bad input or "
+    "usage; 3 too little was measured or decided, or some hosts are far slower. See docs/tracking.md."
+)
 
 
 def _end(message: object, code: int) -> int:
@@ -34,8 +36,12 @@ def main(arguments: list[str]) -> int:
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
         command = importlib.import_module(f"mergewise_track.{arguments[0]}_command")
-        parser = Parser(f"mergewise {arguments[0]}", description=command.__doc__, examples=EXAMPLES[arguments[0]],
-                        epilog=getattr(command, "EXIT_CODES", _EXIT_CODES))
+        parser = Parser(
+            f"mergewise {arguments[0]}",
+            description=command.__doc__,
+            examples=EXAMPLES[arguments[0]],
+            epilog=getattr(command, "EXIT_CODES", _EXIT_CODES),
+        )
         command.declare(parser)
         return int(command.run(parser.parse(arguments[1:])))
     except (BadInput, ResultError) as error:

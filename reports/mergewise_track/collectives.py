@@ -65,8 +65,11 @@ def attach(step: Row, own: Row) -> list[Row]:
         return [replace(own, advice=f"{_step_text(step)}; {own.advice}", changed=step.changed)]
     if own.fails or is_suspect(step):
         suffered = ", and the step suffered too" * (not (step.refitted or step.judged_by))
-        said = (f"its collectives take {own.ratio:.2f} times as long{suffered}" if own.fails
-                else f"its collectives look {own.ratio:.2f} times as slow, which is not yet certain")
+        said = (
+            f"its collectives take {own.ratio:.2f} times as long{suffered}"
+            if own.fails
+            else f"its collectives look {own.ratio:.2f} times as slow, which is not yet certain"
+        )
         step.advice = "; ".join(filter(None, [said, step.advice]))
     return []
 

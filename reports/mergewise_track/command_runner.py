@@ -37,9 +37,14 @@ def launch(command: str, out: Path, stdout: Path, stderr: Path, timeout_s: float
         if shlex.quote(place) != place:
             Path(scratch, "out").symlink_to(place)
             place = shlex.quote(f"{scratch}/out")
-        process = subprocess.Popen(["/bin/sh", "-c", command.replace("{out}", place)], stdin=subprocess.DEVNULL,
-                                   stdout=output, stderr=errors, start_new_session=True,
-                                   env={"MERGEWISE_REPORT": "off", **os.environ})
+        process = subprocess.Popen(
+            ["/bin/sh", "-c", command.replace("{out}", place)],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=errors,
+            start_new_session=True,
+            env={"MERGEWISE_REPORT": "off", **os.environ},
+        )
         try:
             code = process.wait(timeout_s)
         except subprocess.TimeoutExpired:

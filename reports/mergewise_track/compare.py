@@ -48,8 +48,12 @@ def pooled_measurement(measurements: list[Measurement]) -> Measurement:
     failed = [measurement for measurement in measurements if measurement.failed]
     if failed or not measured:
         return (failed or measurements)[0]
-    return replace(measured[0], value=median(measurement.value or 0 for measurement in measured), runs=(),
-                   details=details.pooled([measurement.details for measurement in measured]))
+    return replace(
+        measured[0],
+        value=median(measurement.value or 0 for measurement in measured),
+        runs=(),
+        details=details.pooled([measurement.details for measurement in measured]),
+    )
 
 
 def run_values(measurements: list[Measurement]) -> list[float]:
@@ -99,8 +103,16 @@ def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_
         return release_changes.BATCH_CHANGED
     runs = [(run.details, run.software) for run in old + new if run.value]
     fits = combinations([run for run in _details(old + new) if run.ratio_batch], 2)
-    return next(filter(None, chain((release_changes.change_between(*first, *then) for first, then in pairwise(runs)),
-                                   starmap(release_changes.ratio_change, fits))), None)
+    return next(
+        filter(
+            None,
+            chain(
+                (release_changes.change_between(*first, *then) for first, then in pairwise(runs)),
+                starmap(release_changes.ratio_change, fits),
+            ),
+        ),
+        None,
+    )
 
 
 def _is_zero(side: list[Measurement]) -> bool:
@@ -139,32 +151,46 @@ def _size(old: Measurement, new: Measurement) -> MessageSize | None:
     """Returns the place of a pair on a curve. --match may have paired the cases of two tests."""
     if not old.size or not new.size:
         return None
-    test = [before if before == after else f"{before} -> {after}"
-            for before, after in zip_longest(old.size.test, new.size.test, fillvalue="none")]
+    test = [
+        before if before == after else f"{before} -> {after}"
+        for before, after in zip_longest(old.size.test, new.size.test, fillvalue="none")
+    ]
     return MessageSize((name_of(old.fields | {"name": ", ".join(test)}),), old.size.bytes)
 
 
 def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
     """Builds the row of a case. Its verdict stays empty if the statistical test has to decide it."""
-    row = Row(name, "", unit=(old or new)[0].unit, base_launches=run_values(old), new_launches=run_values(new),
-              size=_size((old or new)[0], (new or old)[0]))
+    row = Row(
+        name,
+        "",
+        unit=(old or new)[0].unit,
+        base_launches=run_values(old),
+        new_launches=run_values(new),
+        size=_size((old or new)[0], (new or old)[0]),
+    )
     row.doubt(*([flag for run in _details(side) for flag in run.distrust] for side in (old, new)))
     if resolution := max(run.details.resolution for run in old + new):
-        row.base_launches, row.new_launches = ([max(value, resolution) for value in values]
-                                               for values in (row.base_launches, row.new_launches))
+        row.base_launches, row.new_launches = (
+            [max(value, resolution) for value in values] for values in (row.base_launches, row.new_launches)
+        )
     row.base, row.new = (median(values) if values else None for values in (row.base_launches, row.new_launches))
     if old and new and all_skipped(run.problem for run in old + new):
         return replace(row, verdict="skipped", advice=f"on both sides, {_why_no_value(new[:1])}", due=False)
     if not new or not pooled_measurement(new).value:
         why = f"on the new side, {_why_no_value(new)}" if new else "the new side lacks it"
-        return replace(row, verdict="missing", fails=bool(row.base), advice=why,
-                       due=bool(row.base) or any(run.failed for run in new), low_power=_is_zero(old))
+        return replace(
+            row,
+            verdict="missing",
+            fails=bool(row.base),
+            advice=why,
+            due=bool(row.base) or any(run.failed for run in new),
+            low_power=_is_zero(old),
+        )
     if _is_zero(old) and row.unit == "ns" and (row.new or 0) >= _FAR_FROM_ZERO_NS:
         return replace(row, verdict="slower", fails=True, base=0, advice=FROM_ZERO_ADVICE)
     if not row.base or not row.new:
         why = f"on the base side, {_why_no_value(old)}" if old else "only the new side has it"
-        return replace(row, verdict="missing", advice=why, due=any(run.failed for run in old),
-                       low_power=_is_zero(old))
+        return replace(row, verdict="missing", advice=why, due=any(run.failed for run in old), low_power=_is_zero(old))
     row.changed = changes(*(merge_fields(run.software for run in side) for side in (old, new)))
     if plan := causes.plan_change(name, _details(old), _details(new)):
         row.changed.append(plan)
@@ -172,12 +198,24 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         row.new = row.new if new[0].unit == row.unit else None
         return replace(row, verdict="not comparable", advice=why, low_power=True)
     if change := _releases_differ(old, new):
-        return replace(row, verdict="not comparable", advice=f"{change.text}: {change.remedy}",
-                       low_power=True, due=change.due, refitted=change.refitted)
+        return replace(
+            row,
+            verdict="not comparable",
+            advice=f"{change.text}: {change.remedy}",
+            low_power=True,
+            due=change.due,
+            refitted=change.refitted,
+        )
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0 and not _assumed_noise(row, old + new):
-        return replace(row, verdict="unclear", ratio=row.new / row.base, more_launches=lacking, low_power=True,
-                       advice=f"a verdict needs 3 runs per side: add {lacking} or more")
+        return replace(
+            row,
+            verdict="unclear",
+            ratio=row.new / row.base,
+            more_launches=lacking,
+            low_power=True,
+            advice=f"a verdict needs 3 runs per side: add {lacking} or more",
+        )
     return row
 
 
@@ -208,8 +246,10 @@ def _outlier_runs(case: list[Measurement], logs: list[float], kept: list[float])
 
 def _judge_times(rows: list[Row], threshold: float, alpha: float) -> None:
     """Gives a verdict to rows that have only the times of their runs."""
-    kept = [inference.without_outliers(list(map(math.log, row.base_launches)), list(map(math.log, row.new_launches)))
-            for row in rows]
+    kept = [
+        inference.without_outliers(list(map(math.log, row.base_launches)), list(map(math.log, row.new_launches)))
+        for row in rows
+    ]
     for row, sides, finding in zip(rows, kept, inference.judge(kept, threshold, alpha), strict=True):
         row.take(finding)
         row.base, row.new = (math.exp(median(side)) for side in sides)
@@ -223,22 +263,29 @@ def _with_enough_runs(name: str, sides: list[list[float]], unit: str = "ns") -> 
 
 def _link_of(case: _Case) -> Row | None:
     step, sides = case
-    return _with_enough_runs(fitted_jobs.LINK_PREFIX + step.name,
-                             [[run.link_ns for run in _details(side) if run.link_ns] for side in sides])
+    return _with_enough_runs(
+        fitted_jobs.LINK_PREFIX + step.name, [[run.link_ns for run in _details(side) if run.link_ns] for side in sides]
+    )
 
 
 def _relative_of(case: _Case) -> Row | None:
     steps = [details.by_key(run.relative for run in _details(side)) for side in case[1]]
-    rows = (_with_enough_runs(fitted_jobs.RELATIVE_PREFIX + name, [own.get(name, []) for own in steps], unit="")
-            for name in fitted_jobs.by_preference(steps[0]))
+    rows = (
+        _with_enough_runs(fitted_jobs.RELATIVE_PREFIX + name, [own.get(name, []) for own in steps], unit="")
+        for name in fitted_jobs.by_preference(steps[0])
+    )
     return next(filter(None, rows), None)
 
 
 def _collectives_of(case: _Case) -> Row | None:
     step, (old, new) = case
     figures = [collectives.without_waits] + [collectives.as_timed] * (not step.refitted)
-    rows = (_with_enough_runs(collectives.PREFIX + step.name,
-                              collectives.shared_durations(_details(old), _details(new), figure)) for figure in figures)
+    rows = (
+        _with_enough_runs(
+            collectives.PREFIX + step.name, collectives.shared_durations(_details(old), _details(new), figure)
+        )
+        for figure in figures
+    )
     return next(filter(None, rows), None)
 
 
@@ -248,8 +295,10 @@ def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[st
     for case in cases:
         step, (old, new) = case
         for part in step_parts.parts_of(_details(old), _details(new), step.refitted):
-            values = [[value for run in side if run.value and (value := part.value(run.details, run.value))]
-                      for side in (old, new)]
+            values = [
+                [value for run in side if run.value and (value := part.value(run.details, run.value))]
+                for side in (old, new)
+            ]
             if row := _with_enough_runs(part.test.name, values, part.test.unit):
                 tests.setdefault(part.test, []).append((case, part, row))
     found: dict[str, list[Row]] = {}
@@ -262,12 +311,14 @@ def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[st
     return found
 
 
-def _with_other_figures(cases: list[_Case], compared: list[_Case], threshold: float, alpha: float,
-                        has_other_work: bool) -> list[Row]:
+def _with_other_figures(
+    cases: list[_Case], compared: list[_Case], threshold: float, alpha: float, has_other_work: bool
+) -> list[Row]:
     """Judges the collectives, the other parts of the steps, and the cases that each run fitted anew.
 
     Returns the rows of all cases, and then those of the collectives that are slower while their step is not.
     """
+
     def judged(some: list[_Case], row_of: Callable[[_Case], Row | None], least: float, level: float) -> dict[str, Row]:
         rows = {case[0].name: row for case in some if (row := row_of(case))}
         _judge_times(list(rows.values()), least, level)
@@ -276,33 +327,56 @@ def _with_other_figures(cases: list[_Case], compared: list[_Case], threshold: fl
     refitted = [case for case in cases if case[0].refitted]
     relative = judged(refitted, _relative_of, threshold, alpha)
     links = judged(refitted, _link_of, fitted_jobs.threshold_for(threshold), alpha)
-    sent = judged(compared + refitted, _collectives_of, collectives.threshold_for(threshold),
-                  alpha * collectives.ALPHA_SHARE)
-    steps = [fitted_jobs.judged(step, relative.get(step.name), links.get(step.name), sent.get(step.name),
-                                len({run.ratio_batch for run in _details(old + new)}) == 1) if step.refitted else step
-             for step, (old, new) in cases]
+    sent = judged(
+        compared + refitted, _collectives_of, collectives.threshold_for(threshold), alpha * collectives.ALPHA_SHARE
+    )
+    steps = [
+        fitted_jobs.judged(
+            step,
+            relative.get(step.name),
+            links.get(step.name),
+            sent.get(step.name),
+            len({run.ratio_batch for run in _details(old + new)}) == 1,
+        )
+        if step.refitted
+        else step
+        for step, (old, new) in cases
+    ]
     # Cases that differ on purpose may trade one part for another, so their steps decide wherever they can.
     parts = _judged_parts(refitted if has_other_work else compared + refitted, threshold, alpha)
     steps = [step_parts.judged(step, parts.get(step.name, []), threshold) for step in steps]
-    return steps + [slower for step in steps if step.name in sent
-                    for slower in collectives.attach(step, sent[step.name])]
+    return steps + [
+        slower for step in steps if step.name in sent for slower in collectives.attach(step, sent[step.name])
+    ]
 
 
-def compare(base: list[Measurement], new: list[Measurement], threshold: float, rules: list[str],
-            alpha: float = inference.FALSE_ALARMS, notes: list[Note] | None = None) -> list[Row]:
+def compare(
+    base: list[Measurement],
+    new: list[Measurement],
+    threshold: float,
+    rules: list[str],
+    alpha: float = inference.FALSE_ALARMS,
+    notes: list[Note] | None = None,
+) -> list[Row]:
     """Returns a row with a verdict for each case.
 
     `alpha` is the allowed probability of any false alarm in this comparison. `rules` are the values of --match. A note
     is appended to `notes` for each run that had outliers.
     """
     if rules and base and new:
-        base, new = ([replace(run, fields=dict(run.fields), machine=dict(run.machine)) for run in side]
-                     for side in (base, new))
+        base, new = (
+            [replace(run, fields=dict(run.fields), machine=dict(run.machine)) for run in side] for side in (base, new)
+        )
         match(rules, [(run.fields, run.machine) for run in base], [(run.fields, run.machine) for run in new])
     cases = [(_row(name, old, now), (old, now)) for name, old, now in _pairs(base, new)]
     to_test = [(row, measurements) for row, measurements in cases if not row.verdict]
-    logs = [([direction(row.unit) * math.log(value) for value in row.base_launches],
-             [direction(row.unit) * math.log(value) for value in row.new_launches]) for row, _ in to_test]
+    logs = [
+        (
+            [direction(row.unit) * math.log(value) for value in row.base_launches],
+            [direction(row.unit) * math.log(value) for value in row.new_launches],
+        )
+        for row, _ in to_test
+    ]
     kept = [inference.without_outliers(*case) for case in logs]
     outliers: dict[tuple[str, Run], list[str]] = {}
     assumed = [_assumed_noise(row, old + now) for row, (old, now) in to_test]
@@ -319,10 +393,14 @@ def compare(base: list[Measurement], new: list[Measurement], threshold: float, r
                 for launch in _outlier_runs(measurements[at], whole[at], sides[at]):
                     outliers.setdefault((side, launch), []).append(row.name)
     if notes is not None:
-        notes += [note_on(launch, side, "outlier", f"an outlier in {listed(names, 1)}")
-                  for (side, launch), names in outliers.items()]
+        notes += [
+            note_on(launch, side, "outlier", f"an outlier in {listed(names, 1)}")
+            for (side, launch), names in outliers.items()
+        ]
     for row, measurements in cases:
         _finish(row, *measurements)
-    _advise_match([row for row, (_, now) in cases if not now],
-                  [row for row, (old, now) in cases if not old and pooled_measurement(now).value])
+    _advise_match(
+        [row for row, (_, now) in cases if not now],
+        [row for row, (old, now) in cases if not old and pooled_measurement(now).value],
+    )
     return _with_other_figures(cases, to_test, threshold, alpha, changes_work(rules))

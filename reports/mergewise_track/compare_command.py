@@ -19,8 +19,9 @@ from mergewise_track.verdicts import Comparison
 def declare(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("base", type=Path, metavar="BASE", help=f"the baseline: {MEASUREMENTS}")
     parser.add_argument("new", type=Path, metavar="NEW", help="the results to compare with the baseline")
-    parser.add_argument("--exact", action="store_true",
-                        help="compare the deterministic plans and predictions of `plan` and `simulate`")
+    parser.add_argument(
+        "--exact", action="store_true", help="compare the deterministic plans and predictions of `plan` and `simulate`"
+    )
     parser.add_argument("--save", metavar="FILE", help="with --exact: save NEW as a small file for later use as BASE")
     output.add_pairing(parser)
     output.add_outputs(parser)
@@ -41,8 +42,13 @@ def run(options: argparse.Namespace) -> int:
     base, new = repeated_tables.split(base, tests), repeated_tables.split(new, tests)
     notes = notes_of("base", base, base_left_out, new) + notes_of("new", new, new_left_out, base)
     rows = compare(base, new, options.threshold, options.match, notes=notes)
-    comparison = Comparison(*output.labels(options, options.base, options.new), rows, options.threshold, notes=notes,
-                            sides={"base": side_of(base), "new": side_of(new)})
+    comparison = Comparison(
+        *output.labels(options, options.base, options.new),
+        rows,
+        options.threshold,
+        notes=notes,
+        sides={"base": side_of(base), "new": side_of(new)},
+    )
     return output.publish(comparison, options)
 
 

@@ -56,9 +56,18 @@ def _curve(name: str, cases: list[tuple[int, str, Row]], threshold: float) -> Cu
         tip += [" -> ".join(value_text(value, "B/s") for value in side)] * (row.unit == "ns")
         tip += [f"time, new / base: {ratio:.3f}" for ratio in _time_ratios(row, row.ratio)]
         base, new = (bandwidths.heights([value])[0] if value else None for value in side)
-        points.append(Point(round(100 * (math.log(size) - first) / (last - first), 2), words, row, "\n".join(tip), base,
-                            new, next(iter(ratios.heights(_time_ratios(row, row.ratio))), None),
-                            ratios.heights(_time_ratios(row, row.low, row.high))))
+        points.append(
+            Point(
+                round(100 * (math.log(size) - first) / (last - first), 2),
+                words,
+                row,
+                "\n".join(tip),
+                base,
+                new,
+                next(iter(ratios.heights(_time_ratios(row, row.ratio))), None),
+                ratios.heights(_time_ratios(row, row.low, row.high)),
+            )
+        )
     return Curve(name, points, bandwidths.ticks("B/s"), ratios.ticks(""), ratios.heights(ends))
 
 
@@ -69,5 +78,8 @@ def curves_of(rows: list[Row], threshold: float) -> list[Curve]:
         if row.size and row.size.bytes > 0 and (row.base or row.new):
             size = row.size.bytes
             tests.setdefault(", ".join(row.size.test), {})[size] = size, size_text(size), row
-    return [_curve(name, [cases[size] for size in sorted(cases)], threshold) for name, cases in tests.items()
-            if max(cases) > 1.001 * min(cases)]
+    return [
+        _curve(name, [cases[size] for size in sorted(cases)], threshold)
+        for name, cases in tests.items()
+        if max(cases) > 1.001 * min(cases)
+    ]

@@ -29,11 +29,17 @@ class Difference(Struct, frozen=True, order=True):
 
 
 def changes(old: Fields, new: Fields) -> list[Difference]:
-    return [Difference(key, old.get(key, "none"), new.get(key, "none")) for key in sorted(old | new)
-            if old.get(key) != new.get(key) and (not may_be_unrecorded(key) or (key in old and key in new))]
+    return [
+        Difference(key, old.get(key, "none"), new.get(key, "none"))
+        for key in sorted(old | new)
+        if old.get(key) != new.get(key) and (not may_be_unrecorded(key) or (key in old and key in new))
+    ]
 
 
 def entry_changes(old: Fields, new: Fields) -> list[Difference]:
     """An entry of a history has the options of all its strategies, and one that came or went changes no setting."""
-    return [change for change in changes(old, new)
-            if not (lacks_strategy_of(change.key, old) or lacks_strategy_of(change.key, new))]
+    return [
+        change
+        for change in changes(old, new)
+        if not (lacks_strategy_of(change.key, old) or lacks_strategy_of(change.key, new))
+    ]

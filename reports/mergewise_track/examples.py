@@ -7,21 +7,29 @@ _CHECK = ("Test the newest entry, and exit with 1 at a regression", "mergewise h
 EXAMPLES = {
     "compare": [
         ("Compare two directories of 3 or more runs each", "mergewise compare out/base out/new"),
-        ("Count changes from 2 % on, and write a page",
-         "mergewise compare out/base out/new --threshold 2% --html compare.html"),
+        (
+            "Count changes from 2 % on, and write a page",
+            "mergewise compare out/base out/new --threshold 2% --html compare.html",
+        ),
         ("Find changed plans and predictions of two simulations", "mergewise compare --exact old.json new.json"),
     ],
     "ab": [
-        ("Compare two builds of a benchmark that prints its results",
-         "mergewise ab --base old/all_reduce_perf --new new/all_reduce_perf"),
-        ("Compare two scripts that write results into the directory {out}",
-         "mergewise ab --base 'old/bench.sh {out}' --new 'new/bench.sh {out}'"),
+        (
+            "Compare two builds of a benchmark that prints its results",
+            "mergewise ab --base old/all_reduce_perf --new new/all_reduce_perf",
+        ),
+        (
+            "Compare two scripts that write results into the directory {out}",
+            "mergewise ab --base 'old/bench.sh {out}' --new 'new/bench.sh {out}'",
+        ),
         ("Continue after an interruption", "mergewise ab --resume"),
     ],
     "import": [
         ("Describe a cluster by a directory of its logs", "mergewise import nccl-tests logs -o my_cluster.yaml"),
-        ("Name its GPU and the line rate of its network",
-         "mergewise import nccl-tests logs --accelerator h100 --network-gbps 3200"),
+        (
+            "Name its GPU and the line rate of its network",
+            "mergewise import nccl-tests logs --accelerator h100 --network-gbps 3200",
+        ),
     ],
     "history": [_ADD, _CHECK],
     "history add": [

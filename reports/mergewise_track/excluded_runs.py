@@ -17,13 +17,15 @@ FAR_SLOWER = math.log(1.5)
 SLOW_HOSTS = "slow hosts"
 NO_RESULT = "no result"  # The kind of a note that stands for a whole job of a history.
 # The singular and plural words with which the headline counts each kind.
-_COUNTED = {"died": ("run that died", "runs that died"),
-            "incomplete": ("incomplete run", "incomplete runs"),
-            "outlier": ("run with outliers", "runs with outliers"),
-            "duplicate": ("duplicate", "duplicates"),
-            "unknown": ("file of no known kind", "files of no known kind"),
-            "older": ("older run", "older runs"),
-            "other": ("run of another benchmark", "runs of another benchmark")}
+_COUNTED = {
+    "died": ("run that died", "runs that died"),
+    "incomplete": ("incomplete run", "incomplete runs"),
+    "outlier": ("run with outliers", "runs with outliers"),
+    "duplicate": ("duplicate", "duplicates"),
+    "unknown": ("file of no known kind", "files of no known kind"),
+    "older": ("older run", "older runs"),
+    "other": ("run of another benchmark", "runs of another benchmark"),
+}
 _MIN_RUNS_FOR_NOISE = 4  # With fewer runs, only a run that is far slower can be identified.
 _MIN_CONSECUTIVE_SLOW_CASES = 6  # These are three sizes of nccl-tests. Healthy hosts have spikes in one or two.
 
@@ -76,9 +78,15 @@ def _incomplete(cases: list[list[Measurement]], side: str) -> list[Note]:
     for launch, own in seen.items():
         if lacking := sorted(wholes[frozenset(own)] - own):
             gaps.setdefault(launch, ([], "other runs have it"))[0].extend(lacking)
-    return [note_on(launch, side, "incomplete",
-                    f"no value for {listed([name_of(cases[index][0].fields) for index in lacking], 1)} ({why})")
-            for launch, (lacking, why) in gaps.items()]
+    return [
+        note_on(
+            launch,
+            side,
+            "incomplete",
+            f"no value for {listed([name_of(cases[index][0].fields) for index in lacking], 1)} ({why})",
+        )
+        for launch, (lacking, why) in gaps.items()
+    ]
 
 
 def _logs(case: list[Measurement]) -> list[float]:
@@ -89,8 +97,9 @@ def _slow_from(logs: list[float], other_side: list[float]) -> float:
     """Returns the log time above which a run counts as far slower. `other_side` only helps to estimate the noise."""
     ordered = sorted(logs)
     # A wide gap also reveals slow runs that are too many to count as outliers.
-    limit = next((low for low, high in zip(ordered[1:], ordered[2:], strict=False) if high - low >= FAR_SLOWER),
-                 math.inf)
+    limit = next(
+        (low for low, high in zip(ordered[1:], ordered[2:], strict=False) if high - low >= FAR_SLOWER), math.inf
+    )
     if len(logs) >= _MIN_RUNS_FOR_NOISE:
         limit = min(limit, median(logs) + inference.outlier_distance(logs, other_side))
     return limit
@@ -123,8 +132,10 @@ def _slow_hosts(cases: list[tuple[list[Measurement], list[Measurement]]], side: 
         slow = [slowdown for slowdown in all_cases if slowdown]
         runs = [len(list(run)) for far, run in groupby(all_cases, lambda slowdown: slowdown >= FAR_SLOWER) if far]
         if hosts and (4 * len(slow) >= len(all_cases) or max(runs, default=0) >= _MIN_CONSECUTIVE_SLOW_CASES):
-            why = (f"{math.exp(median(slow)):.2f} times as slow as the other hosts, in {len(slow)} of "
-                   f"{len(all_cases)} case{'s' * (len(all_cases) > 1)}")
+            why = (
+                f"{math.exp(median(slow)):.2f} times as slow as the other hosts, in {len(slow)} of "
+                f"{len(all_cases)} case{'s' * (len(all_cases) > 1)}"
+            )
             notes += [note_on(launch, side, SLOW_HOSTS, why) for launch in launches[hosts]]
     return notes
 
@@ -136,10 +147,17 @@ def _cases(measurements: Sequence[Measurement]) -> dict[object, list[Measurement
     return cases
 
 
-def notes_of(side: str, measurements: Sequence[Measurement], left_out: Sequence[ExcludedRun],
-             other_side: Sequence[Measurement] = ()) -> list[Note]:
+def notes_of(
+    side: str,
+    measurements: Sequence[Measurement],
+    left_out: Sequence[ExcludedRun],
+    other_side: Sequence[Measurement] = (),
+) -> list[Note]:
     """Returns the notes on one side's excluded runs and slow hosts. Outliers are found later, by the comparison."""
     cases, others = _cases(measurements), _cases(other_side)
     notes = [note_on(run.launch, side, run.kind, run.cause + f": {run.error}" * bool(run.error)) for run in left_out]
-    return (notes + _incomplete(list(cases.values()), side)
-            + _slow_hosts([(case, others.get(key, [])) for key, case in cases.items()], side))
+    return (
+        notes
+        + _incomplete(list(cases.values()), side)
+        + _slow_hosts([(case, others.get(key, [])) for key, case in cases.items()], side)
+    )

@@ -41,10 +41,13 @@ def checked(row: Row, old: Sequence[Details], new: Sequence[Details]) -> Row | N
     if not (is_suspect and old and new and _may_follow_from_batch(old, new)):
         return row
     batch = _batch(new)
-    before, after = ([run.sample_ns for run in side if run.ratio_batch == batch and run.sample_ns]
-                     for side in (old, new))
+    before, after = (
+        [run.sample_ns for run in side if run.ratio_batch == batch and run.sample_ns] for side in (old, new)
+    )
     if before and after:
         return row if median(after) > (1 + (row.threshold or 0)) * median(before) else None
-    advice = (f"its batch went from {_batch(old)} to {batch}, which alone may explain that: repeat a result of the "
-              "base side with `mergewise run result.json`, or accept the new batch as the baseline")
+    advice = (
+        f"its batch went from {_batch(old)} to {batch}, which alone may explain that: repeat a result of the "
+        "base side with `mergewise run result.json`, or accept the new batch as the baseline"
+    )
     return replace(row, verdict="unclear", fails=False, confounded=True, advice=advice, more_launches=None)

@@ -36,6 +36,7 @@ def with_worse_plan(step: Row, usual: Sequence[Details], newest: Details, thresh
 
     A history otherwise waits for more nights, because machines have slow ones. But those change no plan.
     """
+
     def stands_out(value: float, earlier: Sequence[float]) -> bool:
         return value > max((1 + threshold) * median(earlier), *earlier)
 

@@ -23,8 +23,13 @@ def built_in(*options: str) -> list[Gpu]:
     if not (binary := find_binary()):
         return []
     try:
-        done = subprocess.run([binary, "list", "gpus", "--json", *options], stdin=subprocess.DEVNULL,
-                              capture_output=True, timeout=TIMEOUT_S, check=True)
+        done = subprocess.run(
+            [binary, "list", "gpus", "--json", *options],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=TIMEOUT_S,
+            check=True,
+        )
         return msgspec.json.decode(done.stdout, type=dict[str, list[Gpu]]).get("accelerators", [])
     except (OSError, subprocess.SubprocessError, msgspec.DecodeError):
         return []

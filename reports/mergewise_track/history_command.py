@@ -94,18 +94,27 @@ def _add(options: argparse.Namespace) -> int:
         return addition, added, said, name
 
     history, (addition, added, said, name) = store.add(
-        options.db, {run for measurement in measurements for run in measurement.details.runs}, edit)
+        options.db, {run for measurement in measurements for run in measurement.details.runs}, edit
+    )
     count = len(addition.values)
-    doubts = trust.summary({name: {"": list(flags)} if (flags := pooled_measurement(case).details.distrust) else {}
-                            for name, case in by_case(measurements).items()})
+    doubts = trust.summary(
+        {
+            name: {"": list(flags)} if (flags := pooled_measurement(case).details.distrust) else {}
+            for name, case in by_case(measurements).items()
+        }
+    )
     head = f"Added {count} case{'s' * (count != 1)} to {name}." if added else f"{name} has this already."
     if why := known_runs.without_result(history).get(name):
         head = printable(f"{name} has no result: {why}.")
     if options.failed:
         head = f"{head} Its job failed." if addition.values else f"Recorded that {name} has no result."
-    first = [head, str(doubts["text"]), excluded_runs.counted(notes),
-             _position(history, name) * (name != history.labels[-1]),
-             "" if history.anchors or why or options.failed else outcome.no_baseline(options.db, history)]
+    first = [
+        head,
+        str(doubts["text"]),
+        excluded_runs.counted(notes),
+        _position(history, name) * (name != history.labels[-1]),
+        "" if history.anchors or why or options.failed else outcome.no_baseline(options.db, history),
+    ]
     return _print_result(
         options,
         "\n".join([" ".join(filter(None, first)), *texts.note_lines(notes), *said]),
@@ -120,8 +129,15 @@ def _add(options: argparse.Namespace) -> int:
 def _list(options: argparse.Namespace) -> int:
     """List the entries, the oldest first."""
     history = store.read(options.db)
-    entries = [{"added": additions[0].added[:19] + "Z", "cases": sum(len(part.values) for part in additions),
-                "label": label, "date": date[:19] + "Z"} for label, date, additions in history.dated]
+    entries = [
+        {
+            "added": additions[0].added[:19] + "Z",
+            "cases": sum(len(part.values) for part in additions),
+            "label": label,
+            "date": date[:19] + "Z",
+        }
+        for label, date, additions in history.dated
+    ]
     remarks = {label: ["baseline"] * (label == history.baseline) for label in history.labels}
     empty = known_runs.without_result(history)
     for label in empty:
@@ -130,8 +146,10 @@ def _list(options: argparse.Namespace) -> int:
         remarks[label].append("failed")
     for name, label in history.case_anchors.items():
         remarks.get(label, []).append(printable(f"baseline of {name}"))
-    rows = [[*(str(entry[key]) for key in ("date", "cases", "label")), listed(remark, 3)]
-            for entry, remark in zip(entries, remarks.values(), strict=True)]
+    rows = [
+        [*(str(entry[key]) for key in ("date", "cases", "label")), listed(remark, 3)]
+        for entry, remark in zip(entries, remarks.values(), strict=True)
+    ]
     return _print_result(
         options,
         terminal.table([["date", "cases", "label", ""], *rows]),
@@ -147,12 +165,21 @@ def _show(options: argparse.Namespace) -> int:
     history = store.read(options.db)
     lines, labels, software = lines_of(history), history.labels, software_of(history)
     if options.case.startswith(collectives.PREFIX) and not lookup.family(history, options.case):
-        lines = list(filter(None, (line.of_collectives(-1, collectives.without_waits, 1)
-                                   or line.of_collectives(-1, collectives.as_timed, 1)
-                                   for line in lines if line.entries)))
+        lines = list(
+            filter(
+                None,
+                (
+                    line.of_collectives(-1, collectives.without_waits, 1)
+                    or line.of_collectives(-1, collectives.as_timed, 1)
+                    for line in lines
+                    if line.entries
+                ),
+            )
+        )
     words = lookup.label_words(history)
     found = [line for line in lines if options.case in (line.name, line.series.name)] or [
-        line for line in lines if lookup.has_words(options.case, line.name, words[(line.step or line.series).name])]
+        line for line in lines if lookup.has_words(options.case, line.name, words[(line.step or line.series).name])
+    ]
     if not found:
         raise lookup.no_case(history, options.case)
     changed = [list(map(str, entry_changes(software[max(at - 1, 0)], software[at]))) for at in range(len(labels))]
@@ -167,11 +194,23 @@ def _show(options: argparse.Namespace) -> int:
         for at, problem in line.problems.items():
             remarks[at] = problem.text
         entries = sorted([*values, *line.problems])
-        tables.append(terminal.fit(f"Case: {line.name}\n") + terminal.table(
-            [[value_text(values.get(at), line.series.unit), labels[at], remarks[at]] for at in entries]))
-        cases.append({"name": line.series.name, "unit": line.series.unit, "machine": dict(line.series.machine),
-                      "entries": [{"label": labels[at], "value": values.get(at),
-                                   **({"distrust": flags[at]} if at in flags else {})} for at in entries]})
+        tables.append(
+            terminal.fit(f"Case: {line.name}\n")
+            + terminal.table(
+                [[value_text(values.get(at), line.series.unit), labels[at], remarks[at]] for at in entries]
+            )
+        )
+        cases.append(
+            {
+                "name": line.series.name,
+                "unit": line.series.unit,
+                "machine": dict(line.series.machine),
+                "entries": [
+                    {"label": labels[at], "value": values.get(at), **({"distrust": flags[at]} if at in flags else {})}
+                    for at in entries
+                ],
+            }
+        )
     return _print_result(options, "\n\n".join(tables), cases=cases)
 
 
@@ -202,8 +241,9 @@ def _baseline(options: argparse.Namespace) -> int:
     with store.editing(options.db) as history, baselines.accepting(history, options.threshold) as accepted:
         label, latest = _new_baseline(history, options)
         # A case and its collectives have one baseline.
-        cases = [text if lookup.family(history, text) else text.removeprefix(collectives.PREFIX)
-                 for text in options.case]
+        cases = [
+            text if lookup.family(history, text) else text.removeprefix(collectives.PREFIX) for text in options.case
+        ]
         names = list(dict.fromkeys(name for text in cases for name in lookup.cases(history, text, True)))
         before = history.baseline_of(names[0]) if names else history.baseline
         baselines.move(history, label, names)
@@ -216,8 +256,9 @@ def _baseline(options: argparse.Namespace) -> int:
         lines.append("To accept only some, move the baseline back and use `baseline --case` or `rename`.")
     if history.case_anchors and not names:
         lines.append(printable(f"These keep their own, later baseline: {listed(list(history.case_anchors))}."))
-    return _print_result(options, "\n".join(lines), anchor=label, before=before, cases=names,
-                accepted=[asdict(row) for row in accepted])
+    return _print_result(
+        options, "\n".join(lines), anchor=label, before=before, cases=names, accepted=[asdict(row) for row in accepted]
+    )
 
 
 def _remove(options: argparse.Namespace) -> int:
@@ -225,8 +266,11 @@ def _remove(options: argparse.Namespace) -> int:
     if options.label is None and not options.case:
         raise BadInput("expected the LABEL of an entry to remove, or --case CASE, or both")
     with store.editing(options.db) as history, baselines.accepting(history, options.threshold) as accepted:
-        if not options.case and not lookup.entries_like(history, options.label) and lookup.family(
-                history, options.label):
+        if (
+            not options.case
+            and not lookup.entries_like(history, options.label)
+            and lookup.family(history, options.label)
+        ):
             raise BadInput(f"'{options.label}' is a case, expected an entry: remove a case with --case")
         label = None if options.label is None else lookup.entry(history, options.label)
         names = list(dict.fromkeys(name for text in options.case for name in lookup.cases(history, text, False)))
@@ -239,8 +283,13 @@ def _remove(options: argparse.Namespace) -> int:
             text = f"Removed {count} value{'s' * (count > 1)} of {'; '.join(names)}{f' from {label}' * bool(label)}."
         else:
             raise BadInput(f"{label} has no value of {names[0]}, expected an entry of `mergewise history show`")
-    return _print_result(options, "\n".join([printable(text), *_accepted(accepted)]), label=label, cases=names,
-                accepted=[asdict(row) for row in accepted])
+    return _print_result(
+        options,
+        "\n".join([printable(text), *_accepted(accepted)]),
+        label=label,
+        cases=names,
+        accepted=[asdict(row) for row in accepted],
+    )
 
 
 def _rename(options: argparse.Namespace) -> int:
@@ -248,8 +297,9 @@ def _rename(options: argparse.Namespace) -> int:
     if not options.new.strip() or options.new.strip() == options.old.strip():
         raise BadInput(f"the new name is '{options.new}', expected one that is neither empty nor the old name")
     with store.editing(options.db) as history:
-        is_entry = options.label or (printable(options.old.strip()) in history.labels
-                                     and not lookup.family(history, options.old))
+        is_entry = options.label or (
+            printable(options.old.strip()) in history.labels and not lookup.family(history, options.old)
+        )
         if not is_entry and (names := corrections.new_names(history, options.old, options.new)):
             corrections.rename_cases(history, names)
         elif is_entry or lookup.entries_like(history, options.old):
@@ -266,8 +316,12 @@ def _move(options: argparse.Namespace) -> int:
     """Change the position of an entry in the history."""
     with store.editing(options.db) as history, baselines.accepting(history, options.threshold) as accepted:
         _place(history, name := lookup.entry(history, options.label), options)
-    return _print_result(options, "\n".join([_position(history, name), *_accepted(accepted)]), labels=history.labels,
-                accepted=[asdict(row) for row in accepted])
+    return _print_result(
+        options,
+        "\n".join([_position(history, name), *_accepted(accepted)]),
+        labels=history.labels,
+        accepted=[asdict(row) for row in accepted],
+    )
 
 
 def _checked(options: argparse.Namespace) -> tuple[Comparison, Callable[[Comparison], str]]:
@@ -337,46 +391,75 @@ def declare(parser: argparse.ArgumentParser) -> None:
     below = {}
     for action in (_add, _list, _show, _baseline, _remove, _rename, _move, _check, _html, _export, _import):
         name = action.__name__.lstrip("_")
-        below[name] = actions.add_parser(name, aliases=_ALIASES.get(name, []), help=action.__doc__,
-                                         description=action.__doc__, examples=EXAMPLES[f"history {name}"],
-                                         epilog=parser.epilog if action is _check else _EXIT_CODES)
+        below[name] = actions.add_parser(
+            name,
+            aliases=_ALIASES.get(name, []),
+            help=action.__doc__,
+            description=action.__doc__,
+            examples=EXAMPLES[f"history {name}"],
+            epilog=parser.epilog if action is _check else _EXIT_CODES,
+        )
         below[name].set_defaults(action=action)
         (output.add_outputs if action is _check else output.add_format)(below[name])
     for each in (parser, *below.values()):
-        each.add_argument("--db", type=Path, default=argparse.SUPPRESS, metavar="FILE",
-                          help="history file (default: MERGEWISE_HISTORY, else mergewise-history.db)")
+        each.add_argument(
+            "--db",
+            type=Path,
+            default=argparse.SUPPRESS,
+            metavar="FILE",
+            help="history file (default: MERGEWISE_HISTORY, else mergewise-history.db)",
+        )
     parser.set_defaults(db=Path(os.environ.get("MERGEWISE_HISTORY") or "mergewise-history.db"))
     below["add"].add_argument("results", type=Path, nargs="*", metavar="RESULT", help=f"a directory, or {MEASUREMENTS}")
-    below["add"].add_argument("--failed", action="store_true",
-                              help="record that the job failed, so that `check` does not pass; RESULT is optional")
-    below["add"].add_argument("--label", required=True, metavar="LABEL",
-                              help="name of the entry, e.g. a commit or a date")
+    below["add"].add_argument(
+        "--failed",
+        action="store_true",
+        help="record that the job failed, so that `check` does not pass; RESULT is optional",
+    )
+    below["add"].add_argument(
+        "--label", required=True, metavar="LABEL", help="name of the entry, e.g. a commit or a date"
+    )
     output.add_machine(below["add"])
     below["show"].add_argument("case", metavar="CASE", help="case name, or words from it")
     below["move"].add_argument("label", metavar="LABEL", help=_LABEL)
     below["baseline"].add_argument("label", nargs="?", metavar="LABEL", help=_LABEL)
-    below["baseline"].add_argument("--latest", action="store_true",
-                                   help="take the newest entry that has a result, or the newest one with this label")
+    below["baseline"].add_argument(
+        "--latest",
+        action="store_true",
+        help="take the newest entry that has a result, or the newest one with this label",
+    )
     below["remove"].add_argument("label", nargs="?", metavar="LABEL", help=_LABEL)
     for name, verb in (("baseline", "move the baseline of"), ("remove", "remove")):
-        below[name].add_argument("--case", action="append", default=[], metavar="CASE",
-                                 help=f"{verb} only this case, given by name or by words from it; may be repeated")
+        below[name].add_argument(
+            "--case",
+            action="append",
+            default=[],
+            metavar="CASE",
+            help=f"{verb} only this case, given by name or by words from it; may be repeated",
+        )
     below["rename"].add_argument("old", metavar="OLD", help="a case's name, whole words from several names, or a label")
     below["rename"].add_argument("new", metavar="NEW", help="what replaces it")
     below["rename"].add_argument("--label", action="store_true", help="OLD is a label, although a case has that name")
     for name in ("add", "move"):
         place = below[name].add_mutually_exclusive_group(required=name == "move")
-        place.add_argument("--date", type=lookup.date, metavar="DATE",
-                           help="its place in time, e.g. the commit's date, or now")
+        place.add_argument(
+            "--date", type=lookup.date, metavar="DATE", help="its place in time, e.g. the commit's date, or now"
+        )
         place.add_argument("--after", metavar="LABEL", help="put the entry directly after this one")
     for name in ("baseline", "remove", "move", "html"):
         output.add_threshold(below[name])
     for name in ("check", "html"):
-        below[name].add_argument("--repository", type=links.repository, default="", metavar="URL",
-                                 help="web address of the repository, to link the page's labels to their commits")
+        below[name].add_argument(
+            "--repository",
+            type=links.repository,
+            default="",
+            metavar="URL",
+            help="web address of the repository, to link the page's labels to their commits",
+        )
     for name, default, said in (("html", "history.html", "history.html"), ("export", "-", "standard output")):
-        below[name].add_argument("-o", "--out", "--output", default=default, metavar="FILE",
-                                 help=f"file to write (default: {said})")
+        below[name].add_argument(
+            "-o", "--out", "--output", default=default, metavar="FILE", help=f"file to write (default: {said})"
+        )
     below["import"].add_argument("source", type=Path, metavar="FILE", help="another history, or a JSON export")
 
 

@@ -43,28 +43,56 @@ def _gbps(text: str) -> float:
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("kind", choices=["nccl-tests"], type=lambda text: text.lower().replace("_", "-"),
-                        metavar="nccl-tests", help=argparse.SUPPRESS)
+    parser.add_argument(
+        "kind",
+        choices=["nccl-tests"],
+        type=lambda text: text.lower().replace("_", "-"),
+        metavar="nccl-tests",
+        help=argparse.SUPPRESS,
+    )
     parser.prog += " nccl-tests"
-    parser.add_argument("logs", type=Path, nargs="+", metavar="LOG",
-                        help="a log, the JSON of -J, or a directory of them; all of one cluster")
-    parser.add_argument("-o", "--out", "--output", default="-", metavar="FILE",
-                        help="cluster file to write, in YAML (default, or -: standard output)")
+    parser.add_argument(
+        "logs",
+        type=Path,
+        nargs="+",
+        metavar="LOG",
+        help="a log, the JSON of -J, or a directory of them; all of one cluster",
+    )
+    parser.add_argument(
+        "-o",
+        "--out",
+        "--output",
+        default="-",
+        metavar="FILE",
+        help="cluster file to write, in YAML (default, or -: standard output)",
+    )
     parser.add_argument("--name", help="the cluster's name, if it goes to standard output (default: cluster)")
-    parser.add_argument("--gpus-per-node", type=_count, metavar="N",
-                        help="GPUs in each node (default: the most that a run used)")
+    parser.add_argument(
+        "--gpus-per-node", type=_count, metavar="N", help="GPUs in each node (default: the most that a run used)"
+    )
     parser.add_argument("--ranks", type=_count, metavar="N", help="the number of ranks of logs that list no devices")
-    parser.add_argument("--accelerator", metavar="ID",
-                        help="one of `mergewise list accelerators`, or a file (default: by the GPU in the logs)")
-    parser.add_argument("--network-gbps", type=_gbps, metavar="GBPS",
-                        help="the line rate of one node's network (default: the least that the logs prove)")
+    parser.add_argument(
+        "--accelerator",
+        metavar="ID",
+        help="one of `mergewise list accelerators`, or a file (default: by the GPU in the logs)",
+    )
+    parser.add_argument(
+        "--network-gbps",
+        type=_gbps,
+        metavar="GBPS",
+        help="the line rate of one node's network (default: the least that the logs prove)",
+    )
 
 
 def _runs_in(side: Path, content: Content, file: Path) -> list[Found] | None:
     if (runs := files.nccl_runs_in(content)) is None:
         return None
-    return [Found(str(Run(str(file), run.line if len(runs) > 1 else 0)),
-                  collective_of(run, files.names_of(file, side)), run) for run in runs]
+    return [
+        Found(
+            str(Run(str(file), run.line if len(runs) > 1 else 0)), collective_of(run, files.names_of(file, side)), run
+        )
+        for run in runs
+    ]
 
 
 def _read(options: argparse.Namespace, inputs: list[Path], left_out: list[ExcludedRun]) -> list[Found]:
@@ -105,14 +133,17 @@ def _link(cluster: Cluster, key: str, given: float | None = None) -> str:
     if not measured and not given:
         cluster.notes.append(
             f"no run measures the bandwidth between nodes, so {gbps:g} Gbit/s per node is assumed: add a log of two "
-            "nodes, or give --network-gbps" if between else
-            f"no run measures the bandwidth inside a node, so {gbps:g} Gbit/s is assumed: add a log of one node")
+            "nodes, or give --network-gbps"
+            if between
+            else f"no run measures the bandwidth inside a node, so {gbps:g} Gbit/s is assumed: add a log of one node"
+        )
     bus = cluster.bus_gbps(between)
     if measured and bus and not given and bus > _UNCERTAIN_RATE * measured:
         cluster.notes.append(
             f"so few nodes do not show the network's line rate: a node sent between {gbps:g} and {bus:.0f} Gbit/s, "
             "depending on NCCL's algorithm, and the lower figure is used, which can make more nodes look too slow: "
-            "give --network-gbps, or add a log of more nodes")
+            "give --network-gbps, or add a log of more nodes"
+        )
     alpha = measured_cluster.NETWORK_ALPHA_US if between else measured_cluster.NODE_ALPHA_US
     derived = "the bus bandwidth of the runs" if measured == bus else "the least that the runs prove"
     origin = "given" if given else derived if measured else "assumed"
@@ -136,8 +167,10 @@ def _accelerator(cluster: Cluster, given: str | None) -> list[str]:
         cluster.notes.append("the `mergewise` binary gave no list of GPUs, so the file has the GPU's name in the logs")
         return [f"accelerator: {_quoted(cluster.gpu)}"]
     if not (known := cluster.accelerator):
-        cluster.notes.append(f"no built-in accelerator is known for {cluster.gpu or 'a GPU without a name'}: give "
-                             "--accelerator, or `accelerators` in the simulation's config")
+        cluster.notes.append(
+            f"no built-in accelerator is known for {cluster.gpu or 'a GPU without a name'}: give "
+            "--accelerator, or `accelerators` in the simulation's config"
+        )
         return []
     if known.pcie:
         cluster.notes.append(f"the accelerator {known.id} is the SXM model, not the {cluster.gpu}")
@@ -150,11 +183,18 @@ def _file(cluster: Cluster, options: argparse.Namespace) -> str:
     names = list(dict.fromkeys(Path(found.place).name.partition(":")[0] for found in cluster.used))
     more = f" and {len(names) - _MAX_NAMED_FILES} more" if len(names) > _MAX_NAMED_FILES else ""
     description = f"nodes of {cluster.gpus_per_node} {cluster.gpu or 'GPUs'}, measured with nccl-tests"
-    lines = ["schema: mergewise/cluster/1", f"name: {_quoted(_name(options))}", f"description: {_quoted(description)}",
-             f"source: {_quoted('nccl-tests: ' + ', '.join(names[:_MAX_NAMED_FILES]) + more)}", "",
-             *_accelerator(cluster, options.accelerator), f"gpus_per_node: {cluster.gpus_per_node}",
-             "# What the points lack comes from the formulas of these links, scaled to the nearest measurement.",
-             _link(cluster, "network", options.network_gbps), *_transport(cluster)]
+    lines = [
+        "schema: mergewise/cluster/1",
+        f"name: {_quoted(_name(options))}",
+        f"description: {_quoted(description)}",
+        f"source: {_quoted('nccl-tests: ' + ', '.join(names[:_MAX_NAMED_FILES]) + more)}",
+        "",
+        *_accelerator(cluster, options.accelerator),
+        f"gpus_per_node: {cluster.gpus_per_node}",
+        "# What the points lack comes from the formulas of these links, scaled to the nearest measurement.",
+        _link(cluster, "network", options.network_gbps),
+        *_transport(cluster),
+    ]
     if cluster.gpus_per_node > 1:
         lines.append(_link(cluster, "node"))
     lines += ["", "# Each point is [bytes, ns]. The bytes of an all-gather are those that one rank contributes."]
@@ -163,20 +203,25 @@ def _file(cluster: Cluster, options: argparse.Namespace) -> str:
         lines += [f"{collective}:"] * bool(curves)
         for curve in curves:
             points = [f"[{size}, {ns}]" for size, ns in curve.own_points]
-            rows = [", ".join(points[at:at + _POINTS_PER_LINE]) for at in range(0, len(points), _POINTS_PER_LINE)]
+            rows = [", ".join(points[at : at + _POINTS_PER_LINE]) for at in range(0, len(points), _POINTS_PER_LINE)]
             lines += [f"  - ranks: {curve.ranks}", "    points: [" + ",\n             ".join(rows) + "]"]
     return "\n".join(lines) + "\n"
 
 
 def _summary(cluster: Cluster) -> list[str]:
     lines = [f"Nodes of {cluster.gpus_per_node} {cluster.gpu or 'GPUs'}. Measured, in the sizes of nccl-tests:"]
-    lines += [f"  {curve}: {size_text(min(curve.points))} to {size_text(max(curve.points))}, "
-              f"{curve.runs} run{'s' * (curve.runs > 1)}" for curve in cluster.curves]
+    lines += [
+        f"  {curve}: {size_text(min(curve.points))} to {size_text(max(curve.points))}, "
+        f"{curve.runs} run{'s' * (curve.runs > 1)}"
+        for curve in cluster.curves
+    ]
     lines.append("From the formulas, scaled to the nearest measurement:")
     for collective in COLLECTIVES:
         curves = [curve for curve in cluster.curves if curve.collective == collective]
-        lines += [f"  {curve}: below {size_text(min(curve.points))} and above {size_text(max(curve.points))}"
-                  for curve in curves]
+        lines += [
+            f"  {curve}: below {size_text(min(curve.points))} and above {size_text(max(curve.points))}"
+            for curve in curves
+        ]
         measured = ", ".join(str(curve.ranks) for curve in curves)
         lines.append(f"  {collective} on any number of ranks" + f" but {measured}" * bool(curves))
     return lines

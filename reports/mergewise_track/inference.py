@@ -137,8 +137,9 @@ def column_effect(table: Array) -> float:
     return float(special.fdtrc(columns - 1, degrees, rows * float(effects @ effects) / (columns - 1) / noise))
 
 
-def judge(cases: list[tuple[list[float], list[float]]], threshold: float, alpha: float,
-          assumed: list[float] | None = None) -> list[Finding]:
+def judge(
+    cases: list[tuple[list[float], list[float]]], threshold: float, alpha: float, assumed: list[float] | None = None
+) -> list[Finding]:
     """Tests each case, which is a pair of the log values of its base and new runs.
 
     Each side needs MIN_RUNS values, unless `assumed` has a standard deviation above 0 for the case.
@@ -155,8 +156,15 @@ def judge(cases: list[tuple[list[float], list[float]]], threshold: float, alpha:
     criticals = -special.stdtrit(degrees, alpha / 2 / max(len(cases), 1)) * errors
     findings = []
     for (old, new), spread, shift, margin, sure, error, critical in zip(
-            cases, spreads.tolist(), shifts.tolist(), margins.tolist(), significant, errors.tolist(),
-            criticals.tolist(), strict=True):
+        cases,
+        spreads.tolist(),
+        shifts.tolist(),
+        margins.tolist(),
+        significant,
+        errors.tolist(),
+        criticals.tolist(),
+        strict=True,
+    ):
         change, limits = median(new) - median(old), bounds(threshold, spread)
         interval = min(shift - margin, change), max(shift + margin, change)
         verdict, more = verdict_of(change, interval, sure and change * shift > 0, limits), None

@@ -7,8 +7,18 @@ from mergewise_track import bucket_caps
 from mergewise_track.cases import PARTS, USUAL_DTYPE, Fields, name_of
 from mergewise_track.errors import BadInput
 
-_BYTES = {"": 1, "B": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12,
-          "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
+_BYTES = {
+    "": 1,
+    "B": 1,
+    "kB": 10**3,
+    "MB": 10**6,
+    "GB": 10**9,
+    "TB": 10**12,
+    "KiB": 1 << 10,
+    "MiB": 1 << 20,
+    "GiB": 1 << 30,
+    "TiB": 1 << 40,
+}
 _OPTIONAL = ("gpu", "precision", "cudnn_convolutions")  # These describe a machine, but only one side may have them.
 
 
@@ -38,7 +48,7 @@ def _split(rule: str, base: list[Fields], new: list[Fields]) -> tuple[str, str, 
     if key not in keys:
         raise BadInput(f"--match {rule}: no case has the field '{key}', expected one of {', '.join(keys)}")
     # Names may have colons of their own.
-    for old, now in ((values[:at], values[at + 1:]) for at, letter in enumerate(values) if letter == ":"):
+    for old, now in ((values[:at], values[at + 1 :]) for at, letter in enumerate(values) if letter == ":"):
         if any(_has(fields, key, old) for fields in base) and any(_has(fields, key, now) for fields in new):
             return key, old, now
     olds, news = (", ".join(sorted({_value(fields, key) for fields in side})[:12]) for side in (base, new))

@@ -72,14 +72,20 @@ class Cluster:
         return find(self.gpu)
 
     def _best_curve(self, between_nodes: bool) -> Curve | None:
-        curves = [curve for curve in self.curves if (curve.ranks > self.gpus_per_node) == between_nodes
-                  and max(curve.points) >= MIN_BANDWIDTH_BYTES]
+        curves = [
+            curve
+            for curve in self.curves
+            if (curve.ranks > self.gpus_per_node) == between_nodes and max(curve.points) >= MIN_BANDWIDTH_BYTES
+        ]
         if between_nodes:
             # Other traffic only slows a run down, and every run proves a rate, so the highest one holds.
             return max(curves, default=None, key=self._network_gbps)
         # A few GPUs of a node may have a faster link than all of them share.
-        return max(curves, default=None,
-                   key=lambda curve: (curve.collective == "all_reduce", curve.collective != "all_to_all", curve.ranks))
+        return max(
+            curves,
+            default=None,
+            key=lambda curve: (curve.collective == "all_reduce", curve.collective != "all_to_all", curve.ranks),
+        )
 
     def _network_gbps(self, curve: Curve) -> float:
         return curve.link_gbps(curve.ranks // self.gpus_per_node, self.gpus_per_node)
@@ -194,18 +200,24 @@ def _curve(collective: str, ranks: int, runs: list[Found], notes: list[str]) -> 
     rate = median_high(_rate(_without_dips(own)) for own in map(_times, runs) if max(own) >= sizes[-1] / 8)
     dips = [at for at, given in enumerate(medians) if 1.25 * given < times[at]]
     for at in dips:
-        times[at] = min([times[at - 1] + (sizes[at] - sizes[at - 1]) / rate, *times[at + 1:]])
+        times[at] = min([times[at - 1] + (sizes[at] - sizes[at - 1]) / rate, *times[at + 1 :]])
     curve = Curve(collective, ranks, len(runs), dict(zip(sizes, times, strict=True)), rate)
     if dips:
-        notes.append(f"{curve} is faster at {', '.join(size_text(sizes[at]) for at in dips)} than at smaller sizes, "
-                     "from which its time is estimated instead")
+        notes.append(
+            f"{curve} is faster at {', '.join(size_text(sizes[at]) for at in dips)} than at smaller sizes, "
+            "from which its time is estimated instead"
+        )
     if spikes := [size for size, given, kept in zip(sizes, medians, times, strict=True) if given > 1.25 * kept]:
-        notes.append(f"{curve} takes longer at {', '.join(map(size_text, spikes))} than at a larger size, whose time "
-                     "is used instead")
+        notes.append(
+            f"{curve} takes longer at {', '.join(map(size_text, spikes))} than at a larger size, whose time "
+            "is used instead"
+        )
     fastest, slowest = min(by_size[sizes[-1]]), max(by_size[sizes[-1]])
     if slowest[0] > 1.25 * fastest[0]:
-        notes.append(f"the runs of {curve} disagree: at {size_text(sizes[-1])}, {slowest[1]} takes "
-                     f"{slowest[0] / fastest[0]:.1f} times as long as {fastest[1]}; the median is used")
+        notes.append(
+            f"the runs of {curve} disagree: at {size_text(sizes[-1])}, {slowest[1]} takes "
+            f"{slowest[0] / fastest[0]:.1f} times as long as {fastest[1]}; the median is used"
+        )
     return curve
 
 
@@ -215,8 +227,10 @@ def cluster_of(all_found: list[Found], gpus_per_node: int | None) -> Cluster:
     usable = [found for index, found in enumerate(all_found) if index not in rejections]
     gpus = {found.run.gpu: found.place for found in reversed(usable) if found.run.gpu}
     if len(gpus) > 1:
-        raise BadInput("the logs are of different GPUs, expected those of one cluster: "
-                       + "; ".join(f"{gpu} in {place}" for gpu, place in sorted(gpus.items())))
+        raise BadInput(
+            "the logs are of different GPUs, expected those of one cluster: "
+            + "; ".join(f"{gpu} in {place}" for gpu, place in sorted(gpus.items()))
+        )
     size = gpus_per_node or max((_per_node(found.run) for found in usable), default=1)
     cluster = Cluster(next(iter(gpus), ""), size)
     runs: dict[tuple[int, int], list[Found]] = defaultdict(list)
@@ -232,11 +246,14 @@ def cluster_of(all_found: list[Found], gpus_per_node: int | None) -> Cluster:
         places[why].append(all_found[index].place)
     left_out = [f"{files[0]}{f' and {len(files) - 1} more' * (len(files) > 1)}: {why}" for why, files in places.items()]
     if not runs:
-        raise BadInput(f"no run can be used, expected a finished {', '.join(_TESTS[:-1])} or {_TESTS[-1]} on "
-                       f"two or more ranks: {'; '.join(left_out)}")
+        raise BadInput(
+            f"no run can be used, expected a finished {', '.join(_TESTS[:-1])} or {_TESTS[-1]} on "
+            f"two or more ranks: {'; '.join(left_out)}"
+        )
     cluster.notes = [f"left out {text}" for text in left_out]
-    cluster.curves = [_curve(COLLECTIVES[index], ranks, runs[index, ranks], cluster.notes)
-                      for index, ranks in sorted(runs)]
+    cluster.curves = [
+        _curve(COLLECTIVES[index], ranks, runs[index, ranks], cluster.notes) for index, ranks in sorted(runs)
+    ]
     if max(max(curve.points) for curve in cluster.curves) < MIN_BANDWIDTH_BYTES:
         raise BadInput("no run reaches 1 MiB, so the bandwidth is unknown: run the test with -b 8 -e 1G -f 2")
     return cluster

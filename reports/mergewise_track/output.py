@@ -31,14 +31,20 @@ def _threshold(text: str) -> float:
 
 def add_format(parser: argparse.ArgumentParser) -> None:
     either = parser.add_mutually_exclusive_group()
-    either.add_argument("--format", type=str.lower, choices=("table", "json"), default="table",
-                        help="output format (default: table)")
+    either.add_argument(
+        "--format", type=str.lower, choices=("table", "json"), default="table", help="output format (default: table)"
+    )
     either.add_argument("--json", dest="format", action="store_const", const="json", help="short for --format json")
 
 
 def add_threshold(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--threshold", type=_threshold, default=0.05, metavar="PERCENT",
-                        help="smallest change that counts (default: 5%%; 5 and 0.05 mean the same)")
+    parser.add_argument(
+        "--threshold",
+        type=_threshold,
+        default=0.05,
+        metavar="PERCENT",
+        help="smallest change that counts (default: 5%%; 5 and 0.05 mean the same)",
+    )
 
 
 def add_machine(parser: argparse.ArgumentParser) -> None:
@@ -46,8 +52,13 @@ def add_machine(parser: argparse.ArgumentParser) -> None:
 
 
 def add_pairing(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--match", action="append", default=[], metavar="FIELD=OLD:NEW",
-                        help="pair cases that differ on purpose, e.g. strategy=ddp:optimal; may be repeated")
+    parser.add_argument(
+        "--match",
+        action="append",
+        default=[],
+        metavar="FIELD=OLD:NEW",
+        help="pair cases that differ on purpose, e.g. strategy=ddp:optimal; may be repeated",
+    )
     add_machine(parser)
     for side in ("base", "new"):
         parser.add_argument(f"--label-{side}", metavar="TEXT", help=f"name of the {side} side, e.g. its commit")
@@ -61,8 +72,13 @@ def add_outputs(parser: argparse.ArgumentParser) -> None:
     add_threshold(parser)
     add_format(parser)
     for form, what in _FORMS.items():
-        parser.add_argument(f"--{form}", nargs="?", const="-", metavar="FILE",
-                            help=f"also write {what}; without FILE, print it instead of the table")
+        parser.add_argument(
+            f"--{form}",
+            nargs="?",
+            const="-",
+            metavar="FILE",
+            help=f"also write {what}; without FILE, print it instead of the table",
+        )
 
 
 def check_output(name: str | None, inputs: list[Path]) -> None:

@@ -34,8 +34,10 @@ class Axis:
 
 def _dots(row: Row) -> list[list[float]]:
     """Returns the positions of the base runs and of the new runs, on a scale per case that spans at least 10 %."""
-    sides = [[direction(row.unit) * math.log(value) for value in side]
-             for side in (row.shown.base_launches, row.shown.new_launches)]
+    sides = [
+        [direction(row.unit) * math.log(value) for value in side]
+        for side in (row.shown.base_launches, row.shown.new_launches)
+    ]
     low, high = min(sides[0] + sides[1], default=0), max(sides[0] + sides[1], default=0)
     axis = Axis(max(0.05, (high - low) / 2))
     return [sorted({axis.place(value - (low + high) / 2) for value in side}) for side in sides]
@@ -52,11 +54,23 @@ def _worst(comparison: Comparison) -> str:
 
 
 def build(comparison: Comparison) -> str:
-    widest = max((abs(math.log(end)) for row in comparison.rows for end in (row.low, row.high, row.ratio) if end),
-                 default=0)
+    widest = max(
+        (abs(math.log(end)) for row in comparison.rows for end in (row.low, row.high, row.ratio) if end), default=0
+    )
     needed = max(math.expm1(widest), 1.5 * (comparison.threshold or 0))
     reach = next((step for step in (0.1, 0.2, 0.3, 0.5) if step >= needed), 1)
-    return str(render("comparison.html.j2", comparison=comparison, context=texts.context(comparison),
-                      cells=texts.cells, dots=_dots, axis=Axis(math.log1p(reach)), reach=round(100 * reach),
-                      curves=curves_of(comparison.rows, comparison.threshold or 0), listed=listed,
-                      change=texts.change, worst=_worst(comparison)))
+    return str(
+        render(
+            "comparison.html.j2",
+            comparison=comparison,
+            context=texts.context(comparison),
+            cells=texts.cells,
+            dots=_dots,
+            axis=Axis(math.log1p(reach)),
+            reach=round(100 * reach),
+            curves=curves_of(comparison.rows, comparison.threshold or 0),
+            listed=listed,
+            change=texts.change,
+            worst=_worst(comparison),
+        )
+    )

@@ -23,8 +23,11 @@ PLANNER_CHANGED = Change("its plan is made in another way since a release of Mer
 MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster or an update")
 WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
 CLOCK_CHANGED = Change("only one side has virtual times", remedy="measure both sides on real GPUs")
-RULE_CHANGED = Change("Horovod follows its rule for CPUs on one side, and that for NCCL on the other", due=False,
-                      remedy="name its option `completion`, or measure both sides with one release")
+RULE_CHANGED = Change(
+    "Horovod follows its rule for CPUs on one side, and that for NCCL on the other",
+    due=False,
+    remedy="name its option `completion`, or measure both sides with one release",
+)
 HOROVOD_RULE = option_key("horovod", "completion")
 BATCH_CHANGED = Change("a release of Mergewise raised its batch in the config `cluster`")
 
@@ -37,12 +40,18 @@ def ratio_change(old: Details, new: Details) -> Change | None:
     if old.ratio_batch != new.ratio_batch:
         return Change(f"its batch went from {old.ratio_batch} to {new.ratio_batch}", remedy=remedy, refitted=True)
     if old.waits != new.waits:
-        return Change(f"the waits of its slowed link went from {old.waits or 'none'} to {new.waits or 'none'}",
-                      remedy=remedy, refitted=True)
+        return Change(
+            f"the waits of its slowed link went from {old.waits or 'none'} to {new.waits or 'none'}",
+            remedy=remedy,
+            refitted=True,
+        )
     before, after = old.passes_ns, new.passes_ns
     if (old.scaled or new.scaled) and max(before, after) > _MAX_RESCALING * min(before, after):
-        return Change(f"its scaled layer times went from {value_text(before, 'ns')} to {value_text(after, 'ns')}",
-                      remedy=remedy, refitted=True)
+        return Change(
+            f"its scaled layer times went from {value_text(before, 'ns')} to {value_text(after, 'ns')}",
+            remedy=remedy,
+            refitted=True,
+        )
     return None
 
 
@@ -64,11 +73,16 @@ def _layer_times(old: Details, old_software: Fields, new: Details, new_software:
     if not (old.modeled or new.modeled):
         return ""
     differing = {key for key in old_software | new_software if old_software.get(key) != new_software.get(key)}
-    if (differing.isdisjoint({"mergewise", "revision"}) or differing & {"accelerator", "mode"}
-            or old.layers.get(GRADIENTS) != new.layers.get(GRADIENTS)):
+    if (
+        differing.isdisjoint({"mergewise", "revision"})
+        or differing & {"accelerator", "mode"}
+        or old.layers.get(GRADIENTS) != new.layers.get(GRADIENTS)
+    ):
         return ""
     before, after = (run.unscaled_ns if new.scaled else run.passes_ns for run in (old, new))
     if not before or not after or math.isclose(before, after, rel_tol=_ROUNDING):
         return ""
-    return (f"the modeled layer times changed between releases of Mergewise, from {value_text(before, 'ns')} to "
-            f"{value_text(after, 'ns')}")
+    return (
+        f"the modeled layer times changed between releases of Mergewise, from {value_text(before, 'ns')} to "
+        f"{value_text(after, 'ns')}"
+    )

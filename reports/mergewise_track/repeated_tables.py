@@ -49,8 +49,12 @@ def tests_to_split(*sides: Sequence[Measurement]) -> set[str]:
 def numbered(case: Measurement) -> Measurement:
     """Gives a measurement the name of its table's own case."""
     position = case.table.position if case.table else 1
-    return replace(case, fields=case.fields | {"name": f"{case.fields['name']}, table {position}"}, legacy=None,
-                   size=case.size and replace(case.size, test=(*case.size.test, f"table {position}")))
+    return replace(
+        case,
+        fields=case.fields | {"name": f"{case.fields['name']}, table {position}"},
+        legacy=None,
+        size=case.size and replace(case.size, test=(*case.size.test, f"table {position}")),
+    )
 
 
 def split(side: Sequence[Measurement], tests: set[str]) -> list[Measurement]:

@@ -37,7 +37,7 @@ class Scale:
         if self.logarithmic and self.high > 5 * self.low:
             powers = range(math.floor(math.log10(self.low)), math.ceil(math.log10(self.high)) + 1)
             factors = (1, 2, 5) if self.high < 200 * self.low else (1,)
-            return [factor * 10.0**power for power in powers[::1 + len(powers) // 8] for factor in factors]
+            return [factor * 10.0**power for power in powers[:: 1 + len(powers) // 8] for factor in factors]
         rough = (self.high - self.low) / 5
         power = 10.0 ** math.floor(math.log10(rough))
         step = next(factor * power for factor in (1, 2, 5, 10) if factor * power >= rough)
@@ -46,7 +46,10 @@ class Scale:
     def ticks(self, unit: str) -> list[tuple[int, str]]:
         """Returns the heights and labels of some round values. An empty `unit` stands for a ratio."""
         marks = [mark for mark in self._marks() if self.low <= mark <= self.high]
-        units = [unit_for(mark if self.high > 5 * self.low > 0 else self.high, unit) if unit else ("", 1.0)
-                 for mark in marks]
-        return [(height, f"{mark / size:.4g} {name}".strip())
-                for height, mark, (name, size) in zip(self.heights(marks), marks, units, strict=True)]
+        units = [
+            unit_for(mark if self.high > 5 * self.low > 0 else self.high, unit) if unit else ("", 1.0) for mark in marks
+        ]
+        return [
+            (height, f"{mark / size:.4g} {name}".strip())
+            for height, mark, (name, size) in zip(self.heights(marks), marks, units, strict=True)
+        ]

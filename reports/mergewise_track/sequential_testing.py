@@ -15,11 +15,13 @@ _ALPHAS = {FIRST: 0.01, SECOND: 0.01, CONFIRMED: 0.03}
 
 
 def is_suspect(row: Row) -> bool:
-    """Whether a case is slower, or is unclear with a slowdown of half its threshold or of 5 %, or its collectives are.
-    """
+    """Whether a case is slower, or is unclear with a slowdown of half its threshold or of 5 %, or its collectives are."""
     halfway = math.log1p(row.threshold or math.inf) / 2
-    return (row.verdict == "slower" or (row.verdict == "unclear" and row.slowdown >= min(halfway, 0.05))
-            or collectives.is_suspect(row))
+    return (
+        row.verdict == "slower"
+        or (row.verdict == "unclear" and row.slowdown >= min(halfway, 0.05))
+        or collectives.is_suspect(row)
+    )
 
 
 def decide(look: Callable[[int, float], list[Row]]) -> list[Row]:

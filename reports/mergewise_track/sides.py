@@ -26,10 +26,16 @@ def machine_text(machine: Fields) -> str:
 def side_of(measurements: Sequence[Measurement]) -> Side:
     runs = {one.launch for one in measurements}
     commits = {run.commit for run in runs} | {
-        f"Mergewise {one.software['revision']}" for one in measurements if "revision" in one.software}
+        f"Mergewise {one.software['revision']}" for one in measurements if "revision" in one.software
+    }
     dates = sorted({printable(run.date) for run in runs} - {""})
     machines = {machine_text(dict(items)) for items in {tuple(one.machine.items()) for one in measurements}}
     hosts = {host for run in runs for host in run.hosts} | {
-        host for text in {one.software.get("hosts", "") for one in measurements} for host in text.split()}
-    return Side(sorted(map(printable, commits - {""})), list(dict.fromkeys(dates[:1] + dates[-1:])),
-                sorted(machines - {""}), sorted(map(printable, hosts)))
+        host for text in {one.software.get("hosts", "") for one in measurements} for host in text.split()
+    }
+    return Side(
+        sorted(map(printable, commits - {""})),
+        list(dict.fromkeys(dates[:1] + dates[-1:])),
+        sorted(machines - {""}),
+        sorted(map(printable, hosts)),
+    )

@@ -80,14 +80,17 @@ def software_changes(old: Sequence[Fields], new: Sequence[Fields], in_order: boo
     differing = set()
     for key in sorted(keys):
         is_optional = key in (*NOT_ALWAYS_RECORDED, "driver", "host", "NCCL")
-        sides = [[run for run in side if is_optional or not (in_order and lacks_strategy_of(key, run))]
-                 for side in (old, new)]
+        sides = [
+            [run for run in side if is_optional or not (in_order and lacks_strategy_of(key, run))]
+            for side in (old, new)
+        ]
         if is_of_run(key):
             sides = [[run for run in side if key in run] for side in sides]
         if old and new and not all(sides):
             continue
-        before, after = ([run.get(key, "none") for run in side if key in run or (run and not is_optional)]
-                         for side in sides)
+        before, after = (
+            [run.get(key, "none") for run in side if key in run or (run and not is_optional)] for side in sides
+        )
         if not before or not after:
             found.not_recorded.append(_topic(key))
         elif len({*before, *after}) == 1:

@@ -59,20 +59,26 @@ def _compute(old: Sequence[Details], newest: Details, refitted: bool) -> Iterato
         yield Part(Test("compute before scaling"), lambda run, _: run.unscaled_ns, follows_batch=True)
         # The entries of earlier releases lack the factor, but it cancels out of this quotient.
         if not old[-1].unscaled_ns and not newest.modeled:
-            yield Part(Test("compute against the backward pass", unit=""),
-                       lambda run, _: _divided(run.passes_ns, run.layers.get("backward", 0)))
+            yield Part(
+                Test("compute against the backward pass", unit=""),
+                lambda run, _: _divided(run.passes_ns, run.layers.get("backward", 0)),
+            )
     elif refitted:
         yield Part(Test("compute per sample"), lambda run, _: run.sample_ns, follows_batch=True)
     elif newest.ratio_batch:
-        yield Part(_beside_step("compute per sample"), lambda run, _: _divided(_undisturbed_ns(run), run.ratio_batch),
-                   follows_batch=True)
+        yield Part(
+            _beside_step("compute per sample"),
+            lambda run, _: _divided(_undisturbed_ns(run), run.ratio_batch),
+            follows_batch=True,
+        )
     elif newest.passes_ns:
         yield Part(_beside_step("compute"), lambda run, _: _undisturbed_ns(run))
 
 
 def _compressor_ns(run: Details, buckets: int) -> float:
-    latency, per_mib = (sum(run.costs.get(f"{kernel} {term}", 0) for kernel in _KERNELS)
-                        for term in ("latency", "per MiB"))
+    latency, per_mib = (
+        sum(run.costs.get(f"{kernel} {term}", 0) for kernel in _KERNELS) for term in ("latency", "per MiB")
+    )
     return buckets * latency + per_mib * run.layers.get(GRADIENTS, 0) / _MIB
 
 
@@ -103,13 +109,16 @@ def _prediction(old: Sequence[Details], new: Sequence[Details]) -> Iterator[Part
     if has_new_plan and old[-1].against_optimal and new[-1].against_optimal:
         yield Part(Test("predicted step against optimal", unit=""), lambda run, _: run.against_optimal)
     elif has_new_plan or (new[-1].relative and not references):
-        yield Part(Test("step against its compute", fitted_jobs.MIN_THRESHOLD, unit=""),
-                   lambda run, step: _divided(step, run.passes_ns))
+        yield Part(
+            Test("step against its compute", fitted_jobs.MIN_THRESHOLD, unit=""),
+            lambda run, step: _divided(step, run.passes_ns),
+        )
     # This covers the remaining costs, such as the update's. They would also weigh more beside shorter passes.
     before, after = (median(run.passes_ns for run in side) for side in (old, new))
     if old[-1].ratio_batch == new[-1].ratio_batch and after * (1 + fitted_jobs.MIN_THRESHOLD) >= before:
-        yield Part(Test("predicted step against its compute", collectives.MIN_THRESHOLD, unit=""),
-                   _predicted_against_compute)
+        yield Part(
+            Test("predicted step against its compute", collectives.MIN_THRESHOLD, unit=""), _predicted_against_compute
+        )
 
 
 def parts_of(old: Sequence[Details], new: Sequence[Details], refitted: bool) -> Iterator[Part]:
@@ -129,8 +138,9 @@ def judged(step: Row, parts: Sequence[Row], threshold: float) -> Row:
         return step.judged_as(failing[0])
     # Noise raises a part's threshold, but must not make a large increase pass for none.
     large = collectives.threshold_for(threshold)
-    suspects = [part for part in parts
-                if part.confounded or part.looks_slower(math.log1p(min(part.threshold or 0, large)))]
+    suspects = [
+        part for part in parts if part.confounded or part.looks_slower(math.log1p(min(part.threshold or 0, large)))
+    ]
     if step.fails or step.verdict == "not comparable" or not suspects:
         return step
     worst = max(suspects, key=lambda part: (part.confounded, part.slowdown))

@@ -22,9 +22,15 @@ _MAX_ANNOTATIONS = 10  # GitHub shows no more than these per step.
 
 def cells(row: Row) -> list[str]:
     shown = row.shown
-    return [row.verdict, row.name, value_text(shown.base, shown.unit), value_text(shown.new, shown.unit),
-            f"{row.ratio:.3f}" if row.ratio else "-", f"{row.low:.3f} to {row.high:.3f}" if row.low else "-",
-            row.advice]
+    return [
+        row.verdict,
+        row.name,
+        value_text(shown.base, shown.unit),
+        value_text(shown.new, shown.unit),
+        f"{row.ratio:.3f}" if row.ratio else "-",
+        f"{row.low:.3f} to {row.high:.3f}" if row.low else "-",
+        row.advice,
+    ]
 
 
 def change(ratio: float | None) -> str:
@@ -59,8 +65,9 @@ def finding(row: Row) -> str:
     """Describes what happened to a case, without advice."""
     _, name, base, new, ratio, *_ = cells(row)
     figures = f"{judged_figure(row)}, {base} -> {new}, ratio {ratio}" if row.ratio else ""
-    return f"{name}: {row.verdict}{figures}" + (f", since {row.began}" if row.began else
-                                                f" ({row.why_not_comparable})" * bool(row.why_not_comparable))
+    return f"{name}: {row.verdict}{figures}" + (
+        f", since {row.began}" if row.began else f" ({row.why_not_comparable})" * bool(row.why_not_comparable)
+    )
 
 
 def note_lines(notes: list[Note]) -> list[str]:
@@ -68,7 +75,8 @@ def note_lines(notes: list[Note]) -> list[str]:
     slow = [note for note in notes if note.kind == SLOW_HOSTS]
     named = {(note.side, kind, note.launch) for note in slow for kind in (SLOW_HOSTS, "outlier")}
     return [f"Slow hosts: {note}" for note in slow] + [
-        f"Left out: {note}" for note in notes if (note.side, note.kind, note.launch) not in named]
+        f"Left out: {note}" for note in notes if (note.side, note.kind, note.launch) not in named
+    ]
 
 
 def context(comparison: Comparison) -> list[str]:
@@ -96,8 +104,10 @@ def terminal(comparison: Comparison) -> str:
     """Advice that many rows share is printed once below the table, and the headline comes last."""
     rows = _shown(comparison)
     marks = footnotes(row[-1] for row in rows)
-    lines = [table([[*row[:-1], marks.get(row[-1], row[-1])] for row in rows]),
-             *(fit(f"{mark} {advice}") for advice, mark in marks.items())]
+    lines = [
+        table([[*row[:-1], marks.get(row[-1], row[-1])] for row in rows]),
+        *(fit(f"{mark} {advice}") for advice, mark in marks.items()),
+    ]
     parts = [map(fit, context(comparison)), lines, map(fit, cause_lines(comparison)), [fit(comparison.headline)]]
     return "\n\n".join(filter(None, map("\n".join, parts))) + "\n"
 
@@ -110,7 +120,7 @@ def _plain(text: str) -> str:
 
 def markdown(comparison: Comparison) -> str:
     rows = _shown(comparison)
-    lines = ["| " + " | ".join(map(_plain, row)) + " |" for row in rows[:_MAX_MARKDOWN_ROWS + 1]]
+    lines = ["| " + " | ".join(map(_plain, row)) + " |" for row in rows[: _MAX_MARKDOWN_ROWS + 1]]
     if len(rows) > len(lines):
         lines.append(f"\n{len(rows) - len(lines)} more cases are left out here.")
     if rows:
@@ -141,13 +151,28 @@ def junit(comparison: Comparison) -> str:
 
 
 def as_json(comparison: Comparison) -> str:
-    return json.dumps({"schema": "mergewise/comparison/1", "text": comparison.headline, "base": comparison.base,
-                       "new": comparison.new, "exit_code": comparison.exit_code, "threshold": comparison.threshold,
-                       "counts": comparison.counts, "changed": comparison.changed, "trust": comparison.trust,
-                       "low_power": comparison.low_power,
-                       "sides": {name: asdict(side) for name, side in comparison.sides.items()},
-                       "left_out": [asdict(note) for note in comparison.notes],
-                       "cases": [asdict(row) for row in comparison.rows]}, indent=1, default=str) + "\n"
+    return (
+        json.dumps(
+            {
+                "schema": "mergewise/comparison/1",
+                "text": comparison.headline,
+                "base": comparison.base,
+                "new": comparison.new,
+                "exit_code": comparison.exit_code,
+                "threshold": comparison.threshold,
+                "counts": comparison.counts,
+                "changed": comparison.changed,
+                "trust": comparison.trust,
+                "low_power": comparison.low_power,
+                "sides": {name: asdict(side) for name, side in comparison.sides.items()},
+                "left_out": [asdict(note) for note in comparison.notes],
+                "cases": [asdict(row) for row in comparison.rows],
+            },
+            indent=1,
+            default=str,
+        )
+        + "\n"
+    )
 
 
 def annotations(comparison: Comparison) -> str:
@@ -157,5 +182,8 @@ def annotations(comparison: Comparison) -> str:
     warnings = [comparison.headline] * bool(comparison.trust["text"] or (comparison.low_power and not errors))
     warnings += note_lines([note for note in comparison.notes if not note.fails])
     kinds = (("error", errors), ("warning", warnings), ("notice", gains))
-    return "".join(f"::{kind} title=Mergewise::{text.replace('%', '%25')}\n"
-                   for kind, texts in kinds for text in texts[:_MAX_ANNOTATIONS])
+    return "".join(
+        f"::{kind} title=Mergewise::{text.replace('%', '%25')}\n"
+        for kind, texts in kinds
+        for text in texts[:_MAX_ANNOTATIONS]
+    )

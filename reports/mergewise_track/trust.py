@@ -9,9 +9,12 @@ from mergewise_report.lists import listed
 from mergewise_track.cases import printable
 
 # Results without the key `trust` are distrusted for these flags. A cause that is not listed is shown by its name.
-MEANINGS = {"few_samples": "got fewer than 10 samples", "unstable": "did not settle during warm-up",
-            "machine_bound": "measured the machine instead of the emulated link",
-            "drift": "drifted during the measurement"}
+MEANINGS = {
+    "few_samples": "got fewer than 10 samples",
+    "unstable": "did not settle during warm-up",
+    "machine_bound": "measured the machine instead of the emulated link",
+    "drift": "drifted during the measurement",
+}
 
 
 def summary(cases: Mapping[str, dict[str, list[str]]]) -> dict[str, object]:
@@ -26,9 +29,14 @@ def summary(cases: Mapping[str, dict[str, list[str]]]) -> dict[str, object]:
     parts = []
     for flag, count in sorted(counts.items()):
         side = "both sides" if len(sides[flag]) > 1 else min(sides[flag]) and f"the {min(sides[flag])} side"
-        parts.append(f"{count} case{'s' * (count > 1)} {MEANINGS.get(flag, 'had a warning')} "
-                     f"(flag {printable(flag)}{f', on {side}' * bool(side)})")
+        parts.append(
+            f"{count} case{'s' * (count > 1)} {MEANINGS.get(flag, 'had a warning')} "
+            f"(flag {printable(flag)}{f', on {side}' * bool(side)})"
+        )
     names = [name for name, case in cases.items() if case]
     whose = f"the time{'s' * (len(names) > 1)} of {listed(names, 1)}" if 0 < len(names) < len(cases) else "these times"
-    return {"level": "distrusted" if counts else "trusted", "causes": sorted(counts),
-            "text": f"Do not trust {whose}: {'; '.join(parts)}." * bool(parts)}
+    return {
+        "level": "distrusted" if counts else "trusted",
+        "causes": sorted(counts),
+        "text": f"Do not trust {whose}: {'; '.join(parts)}." * bool(parts),
+    }

@@ -60,8 +60,9 @@ class Row:
     @property
     def shown(self) -> "Row":
         """The row whose values the verdict is about."""
-        return next((own for own in (self.link, self.relative, *self.parts) if own and own.name == self.judged_by),
-                    self)
+        return next(
+            (own for own in (self.link, self.relative, *self.parts) if own and own.name == self.judged_by), self
+        )
 
     def name_of(self, figure: "Row") -> str:
         return "calibrated all-reduce" if figure is self.link else figure.name
@@ -72,10 +73,23 @@ class Row:
         steps = f"{value_text(self.base, self.unit)} -> {value_text(self.new, self.unit)}"
         fitted = ", as each run fitted its own job" * self.refitted
         advice = "; ".join(filter(None, [f"this row shows its {what}{fitted} (step: {steps})", figure.advice]))
-        return replace(self, judged_by=figure.name, verdict=figure.verdict, fails=figure.fails, advice=advice,
-                       ratio=figure.ratio, low=figure.low, high=figure.high, threshold=figure.threshold,
-                       more_launches=figure.more_launches, began=figure.began, due=figure.due,
-                       low_power=figure.low_power, confounded=figure.confounded, why_not_comparable="")
+        return replace(
+            self,
+            judged_by=figure.name,
+            verdict=figure.verdict,
+            fails=figure.fails,
+            advice=advice,
+            ratio=figure.ratio,
+            low=figure.low,
+            high=figure.high,
+            threshold=figure.threshold,
+            more_launches=figure.more_launches,
+            began=figure.began,
+            due=figure.due,
+            low_power=figure.low_power,
+            confounded=figure.confounded,
+            why_not_comparable="",
+        )
 
     @property
     def slowdown(self) -> float:
@@ -91,8 +105,9 @@ class Row:
         return self.verdict in ("unclear", "not comparable") and self.shown.apparent_slowdown >= by - 1e-12
 
     def is_judged(self, too_wide: float) -> bool:
-        if any(own and own.verdict == self.verdict and not own.is_judged(too_wide)
-               for own in (self.relative, self.link)):
+        if any(
+            own and own.verdict == self.verdict and not own.is_judged(too_wide) for own in (self.relative, self.link)
+        ):
             return False
         if self.verdict == "unclear" and self.low and self.high:
             return max(direction(self.unit) * math.log(end) for end in (self.low, self.high)) < too_wide
@@ -122,8 +137,11 @@ class Comparison:
     sides: dict[str, Side] = field(default_factory=dict)  # By "base" and "new".
 
     def __post_init__(self) -> None:
-        self.rows = self.rows + [Row(f"the run {note.launch}", "missing", note.why, fails=True, due=False)
-                                 for note in self.notes if note.fails]
+        self.rows = self.rows + [
+            Row(f"the run {note.launch}", "missing", note.why, fails=True, due=False)
+            for note in self.notes
+            if note.fails
+        ]
         self.rows.sort(key=lambda row: (not row.fails, ORDER.index(row.verdict), -abs(row.slowdown)))
 
     @property
@@ -136,16 +154,22 @@ class Comparison:
         doubts, accepted = [], math.log1p(self.threshold or 0)
         slow = [note for note in self.notes if note.kind == SLOW_HOSTS]
         for side in ("new", "base"):
-            if hosts := list(dict.fromkeys(" + ".join(note.hosts[:4]) + " + ..." * (len(note.hosts) > 4)
-                                           for note in slow if note.side == side)):
+            if hosts := list(
+                dict.fromkeys(
+                    " + ".join(note.hosts[:4]) + " + ..." * (len(note.hosts) > 4) for note in slow if note.side == side
+                )
+            ):
                 doubts.append(f"Far slower than the other hosts of the {side} side: {listed(hosts)}.")
         # A slowdown between two machines is mentioned only if the comparison would pass otherwise.
-        if far := [row for row in self.rows if row.looks_slower(max(FAR_SLOWER, accepted))
-                   and (row.ratio or self.decided)]:
+        if far := [
+            row for row in self.rows if row.looks_slower(max(FAR_SLOWER, accepted)) and (row.ratio or self.decided)
+        ]:
             worst = max(far, key=lambda row: row.shown.apparent_slowdown)
             others = f", and {len(far) - 1} more by half or more" * (len(far) > 1)
-            doubts.append(f"Undecided, but {worst.name} looks {math.exp(worst.shown.apparent_slowdown):.1f} times as "
-                          f"slow{others}.")
+            doubts.append(
+                f"Undecided, but {worst.name} looks {math.exp(worst.shown.apparent_slowdown):.1f} times as "
+                f"slow{others}."
+            )
         if refitted := [row.name for row in self.rows if row.refitted and row.verdict == "not comparable"]:
             doubts.append(f"Fitted to the ratio anew, which may hide a slower network: {listed(refitted, 1)}.")
         if confounded := [row.name for row in self.rows if row.confounded]:
@@ -178,8 +202,12 @@ class Comparison:
         counts = ", ".join(f"{count} {verdict}" for verdict, count in self.counts.items())
         weak = self.low_power if code == 0 else []
         blind = f"A case that became twice as slow could have been missed: {listed(weak, 1)}." * bool(weak)
-        return list(filter(None, [f"{first}: {counts or 'no case'}.", str(self.trust["text"]), blind,
-                                  counted(self.notes), *self.doubts]))
+        return list(
+            filter(
+                None,
+                [f"{first}: {counts or 'no case'}.", str(self.trust["text"]), blind, counted(self.notes), *self.doubts],
+            )
+        )
 
     @property
     def trust(self) -> dict[str, object]:

@@ -86,8 +86,16 @@ def traces(ranks: int = 4) -> Json:
         ],
         "cluster": "ours",
         "bandwidths": [
-            {"collective": "all_reduce", "buckets": True, "ranks": ranks, "bytes": 50_000_000, "transfer_ns": 2 * MS,
-             "busbw_gb_per_s": 37.5, "cluster_busbw_gb_per_s": 150.0, "cluster_basis": "measured"}
+            {
+                "collective": "all_reduce",
+                "buckets": True,
+                "ranks": ranks,
+                "bytes": 50_000_000,
+                "transfer_ns": 2 * MS,
+                "busbw_gb_per_s": 37.5,
+                "cluster_busbw_gb_per_s": 150.0,
+                "cluster_basis": "measured",
+            }
         ],
         "timeline": {"ranks": [_step(rank, 3 if rank == late else 0) for rank in range(ranks)]},
     }

@@ -83,7 +83,9 @@ def test_the_timeline_has_the_default_and_the_advised_step_whole(read: Read, doc
         document["advice"]["settings"][0]["candidates"][index]["predicted_spans"] = case["predicted_spans"]
     result = read(document)
     assert [(step.name, step.spans) for step in steps_of(result)] == [
-        ("DDP's default", result.cases[0].predicted_spans), ("advised: int8", result.cases[-1].predicted_spans)]
+        ("DDP's default", result.cases[0].predicted_spans),
+        ("advised: int8", result.cases[-1].predicted_spans),
+    ]
     short = {"lane": "compute", "activity": "forward", "group": 0, "begin_ns": 0, "end_ns": 1e6}
     document["advice"]["settings"][0]["candidates"][3] |= {"case": None, "predicted_spans": [short]}
     default, other = steps = steps_of(read(document))
@@ -103,7 +105,9 @@ def test_a_map_has_each_advice_in_words_at_its_place(read: Read, monkeypatch: py
     resized.update(outcome="buckets", advised=1)
     (advice_map,) = page.run_view(read(document), "r1").maps
     assert [(name, [(square.text, square.remark) for square in row]) for name, row in advice_map.map.rows] == [
-        ("400", [("keep", ""), ("buckets", "−2.4\u00a0%")]), ("1", [("int8", "−69.4\u00a0%"), ("too large", "")])]
+        ("400", [("keep", ""), ("buckets", "−2.4\u00a0%")]),
+        ("1", [("int8", "−69.4\u00a0%"), ("too large", "")]),
+    ]
     assert advice_map.map.squares[0].link == ("r1g3" if most == 4 else "")
     assert resized["code"] in advice_map.map.squares[1].title
 
@@ -114,12 +118,19 @@ def test_of_several_settings_the_page_opens_with_the_one_that_gains_most(undrawn
     assert re.findall(r'id="(\w+)"[^>]* data-first', undrawn(document)) == ["r1g2"]
 
 
-@pytest.mark.parametrize(("script", "said"), [
-    ('test "$1 $3 $4" = "diagnose --advice --json" && cat "$2.advice"', "Compression helps"),
-    ("exit 2", "gave none either"), ("echo {}", "gave none either"), ("exec sleep 60", "gave none within"),
-    (None, "binary is installed")])
+@pytest.mark.parametrize(
+    ("script", "said"),
+    [
+        ('test "$1 $3 $4" = "diagnose --advice --json" && cat "$2.advice"', "Compression helps"),
+        ("exit 2", "gave none either"),
+        ("echo {}", "gave none either"),
+        ("exec sleep 60", "gave none within"),
+        (None, "binary is installed"),
+    ],
+)
 def test_an_older_result_gets_its_advice_from_the_binary_or_says_why_not(
-        document: Document, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, script: str | None, said: str) -> None:
+    document: Document, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, script: str | None, said: str
+) -> None:
     binary, file = tmp_path / "mergewise", tmp_path / "old.json"
     file.write_text(json.dumps(document))
     Path(f"{file}.advice").write_text(json.dumps(advised(document)["advice"]))

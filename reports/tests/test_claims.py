@@ -7,11 +7,18 @@ from mergewise_report import compression, headlines, metrics, overlap, words
 from mergewise_report.figures import canvas, fit
 
 
-@pytest.mark.parametrize(("medians", "counts", "is_clear"), [
-    ((100, 200), (5, 5), True), ((100, 101), (5, 5), False), ((100, 200), (4, 5), False),
-    ((100, 200, 300), (5, 5, 4), False), ((100,), (5,), False)])
+@pytest.mark.parametrize(
+    ("medians", "counts", "is_clear"),
+    [
+        ((100, 200), (5, 5), True),
+        ((100, 101), (5, 5), False),
+        ((100, 200), (4, 5), False),
+        ((100, 200, 300), (5, 5, 4), False),
+        ((100,), (5,), False),
+    ],
+)
 def test_table_and_headline_agree_on_fastest(read, document, medians, counts, is_clear):
-    del document["cases"][len(medians):]
+    del document["cases"][len(medians) :]
     for case, median, count in zip(document["cases"], medians, counts, strict=True):
         case["summary"].update(median_ns=median, low_ns=median - 2, high_ns=median + 2, count=count)
     (section,) = metrics.sections(read(document))

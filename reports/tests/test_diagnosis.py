@@ -111,14 +111,32 @@ def test_a_case_has_its_marks_and_its_row(read: Any, document: dict[str, Any]) -
 
 
 def test_a_sharded_job_has_its_code_settings_and_groups(tmp_path: Path) -> None:
-    setting = {"label": "plain", "predicted_step_ns": 45e6, "added_bytes": 0, "lossy": False, "fits": True,
-               "advised": False}
-    group = {"collective": "all_gather", "parallelism": "shards", "group": MARKUP, "transfer_ns": 9e6,
-             "exposed_ns": 7e6}
-    text = page(tmp_path, sample_diagnosis.traces() | {
-        "advice": ["Look first.", "Switch then."], "code": "model.switch()", "code_after": 1,
-        "sharded_settings": [setting, setting | {"label": "kept", "advised": True, "added_bytes": 3 * 2**30}],
-        "traffic": [group, group | {"group": None}]})
+    setting = {
+        "label": "plain",
+        "predicted_step_ns": 45e6,
+        "added_bytes": 0,
+        "lossy": False,
+        "fits": True,
+        "advised": False,
+    }
+    group = {
+        "collective": "all_gather",
+        "parallelism": "shards",
+        "group": MARKUP,
+        "transfer_ns": 9e6,
+        "exposed_ns": 7e6,
+    }
+    text = page(
+        tmp_path,
+        sample_diagnosis.traces()
+        | {
+            "advice": ["Look first.", "Switch then."],
+            "code": "model.switch()",
+            "code_after": 1,
+            "sharded_settings": [setting, setting | {"label": "kept", "advised": True, "added_bytes": 3 * 2**30}],
+            "traffic": [group, group | {"group": None}],
+        },
+    )
     parts = ("Switch then.", "model.switch()", "plain (traced)", "kept (advised)", " GiB<", ">shards<", ">7.00 ms<")
     assert sorted(parts, key=text.index) == list(parts)
     assert MARKUP not in text

@@ -38,14 +38,18 @@ def judged(verdict: str, spread: float, **more: object) -> Document:
     return dict(document_of(case("ddp", 100, spread), case("tuned", 95, spread), comparisons=[comparison], **more))
 
 
-@pytest.mark.parametrize(("verdict", "spread", "lead"), [
-    ("faster", 4, "`tuned` is fastest"),
-    ("no_difference", 1, "No strategy is measurably faster"),
-    ("inconclusive", 1, "The times are too noisy to rank DDP's default against `tuned`"),
-    ("too_few_samples", 1, "`tuned` is ahead, on too few samples"),
-])
+@pytest.mark.parametrize(
+    ("verdict", "spread", "lead"),
+    [
+        ("faster", 4, "`tuned` is fastest"),
+        ("no_difference", 1, "No strategy is measurably faster"),
+        ("inconclusive", 1, "The times are too noisy to rank DDP's default against `tuned`"),
+        ("too_few_samples", 1, "`tuned` is ahead, on too few samples"),
+    ],
+)
 def test_the_stored_verdict_decides_whatever_the_intervals_say(
-        read: Read, verdict: str, spread: float, lead: str) -> None:
+    read: Read, verdict: str, spread: float, lead: str
+) -> None:
     result = read(judged(verdict, spread))
     assert headlines.of_page(result).lead.startswith(lead)
 
@@ -68,7 +72,11 @@ def test_a_ranking_has_the_stored_direction_although_one_median_of_the_slower_pl
     comparison = {"cases": [3], "against": [0, 1, 2], "verdict": "faster"}
     (section,) = metrics.sections(read(document_of(*twins, case("ddp", 100, 1), comparisons=[comparison])))
     assert [(row.case.strategy, row.place) for row in section.timed] == [
-        ("ddp", 1), ("single", 2), ("omgs", 2), ("xla", 2)]
+        ("ddp", 1),
+        ("single", 2),
+        ("omgs", 2),
+        ("xla", 2),
+    ]
 
 
 def test_distrust_of_all_cases_comes_first_as_text(unfolded: Page) -> None:
@@ -80,9 +88,15 @@ def test_distrust_of_all_cases_comes_first_as_text(unfolded: Page) -> None:
     assert text.index(said) < text.index("Some of these times are unsure.") < text.index("int8 saves")
 
 
-@pytest.mark.parametrize(("disturbed", "whose"), [
-    ((2, 3), "times of topk"), ((1, 3), "times of wfbp"), ((3,), "time of wfbp with topk"),
-    ((1,), "time of wfbp without compression")])
+@pytest.mark.parametrize(
+    ("disturbed", "whose"),
+    [
+        ((2, 3), "times of topk"),
+        ((1, 3), "times of wfbp"),
+        ((3,), "time of wfbp with topk"),
+        ((1,), "time of wfbp without compression"),
+    ],
+)
 def test_distrust_names_its_cases_and_spares_the_advice(undrawn: Page, disturbed: tuple[int, ...], whose: str) -> None:
     cases = [case(name, 100, 1, compressor=other) for other in ("none", "topk", "int8") for name in ("ddp", "wfbp")][:5]
     for index in disturbed:
@@ -93,8 +107,10 @@ def test_distrust_names_its_cases_and_spares_the_advice(undrawn: Page, disturbed
     assert "int8 saves" in answer and "trust" not in answer and "banner failure" not in made
 
 
-@pytest.mark.parametrize(("flag", "is_distrusted"), [
-    ("machine_bound", True), ("unstable", True), ("few_samples", True), ("oversubscribed", False)])
+@pytest.mark.parametrize(
+    ("flag", "is_distrusted"),
+    [("machine_bound", True), ("unstable", True), ("few_samples", True), ("oversubscribed", False)],
+)
 def test_an_older_result_is_distrusted_by_its_flags(unfolded: Page, flag: str, is_distrusted: bool) -> None:
     text = unfolded(document_of(case("ddp", 100, 1, flags=[flag]), case("wfbp", 200, 1)))
     assert ("Do not trust the time of DDP's default: 1 of 2 cases" in text) == is_distrusted
@@ -109,8 +125,14 @@ def test_an_uncertain_plan_has_both_predictions(unfolded: Page) -> None:
 
 def test_what_does_not_fit_looks_different_and_only_the_flag_says_so(read: Read, undrawn: Page) -> None:
     fitting = {"memory": {"needed_bytes": 20e9, "available_bytes": 80e9}}
-    document = document_of(*(case(name, ms, ranks=ranks, gbps=gbps, **more) for ranks in (2, 4) for gbps in (1, 2)
-                             for name, ms, more in (("ddp", 100, TOO_LARGE), ("fsdp", 120, fitting))))
+    document = document_of(
+        *(
+            case(name, ms, ranks=ranks, gbps=gbps, **more)
+            for ranks in (2, 4)
+            for gbps in (1, 2)
+            for name, ms, more in (("ddp", 100, TOO_LARGE), ("fsdp", 120, fitting))
+        )
+    )
     made, view = undrawn(document), page.run_view(read(document), "r1")
     assert "4 of 8 cases cannot fit" in words_of(made)
     assert "DDP's default needs at least 140 GiB" in words_of(made)
@@ -137,7 +159,9 @@ def test_buckets_come_with_throughput_and_bus_bandwidth(read: Read, undrawn: Pag
     result = read(document)
     (row,) = buckets.rows(metrics.sections(result)[0], result)
     assert [(share, plain(tip)) for share, tip in row.parts] == [
-        ("14.286", "bucket 1: 512 KiB, 1 tensor"), ("85.714", "bucket 2: 3.00 MiB, 3 tensors")]
+        ("14.286", "bucket 1: 512 KiB, 1 tensor"),
+        ("85.714", "bucket 2: 3.00 MiB, 3 tensors"),
+    ]
     made["workload"]["batch"] = 1
     document["config"] = {"workloads": [{"profile": "p.json"}]}
     result = read(document)

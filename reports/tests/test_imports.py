@@ -12,8 +12,11 @@ import pytest
 from mergewise_report import cli
 
 REPORTS = Path(__file__).parents[1]
-MODULES = {".".join(file.relative_to(REPORTS).with_suffix("").parts).removesuffix(".__init__"): file
-           for package in ("mergewise_report", "mergewise_track") for file in (REPORTS / package).rglob("*.py")}
+MODULES = {
+    ".".join(file.relative_to(REPORTS).with_suffix("").parts).removesuffix(".__init__"): file
+    for package in ("mergewise_report", "mergewise_track")
+    for file in (REPORTS / package).rglob("*.py")
+}
 
 
 def imports_of(module):
@@ -30,8 +33,13 @@ def imports_of(module):
 
 def test_the_report_package_does_not_import_the_tracking_package():
     assert "mergewise_report.outputs" in imports_of("mergewise_track.output")
-    assert [(module, name) for module in MODULES if module.startswith("mergewise_report")
-            for name in imports_of(module) if name.startswith("mergewise_track")] == []
+    assert [
+        (module, name)
+        for module in MODULES
+        if module.startswith("mergewise_report")
+        for name in imports_of(module)
+        if name.startswith("mergewise_track")
+    ] == []
 
 
 def test_no_modules_import_each_other():
@@ -46,8 +54,14 @@ def test_the_report_command_runs_tracking_commands_and_ignores_the_working_direc
     script = tmp_path / "bin/mergewise-report"
     script.parent.mkdir()
     script.write_text("import sys\nfrom mergewise_report.cli import main\nsys.exit(main())\n")
-    done = subprocess.run([sys.executable, script, *words.split()], cwd=tmp_path, capture_output=True, text=True,
-                          env={**os.environ, "PYTHONPATH": str(REPORTS)}, check=False)
+    done = subprocess.run(
+        [sys.executable, script, *words.split()],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        env={**os.environ, "PYTHONPATH": str(REPORTS)},
+        check=False,
+    )
     assert done.returncode == code and said in done.stdout + done.stderr
 
 

@@ -20,16 +20,30 @@ def small_run():
     return {**document, "cases": [case]}
 
 
-@pytest.mark.parametrize("make", [
-    small_run, lambda: sample_simulation.make_simulation(ranks=(2,), strategies=("ddp",)),
-    lambda: copy.deepcopy(SAMPLE)], ids=["run", "simulation", "reproduction"])
+@pytest.mark.parametrize(
+    "make",
+    [
+        small_run,
+        lambda: sample_simulation.make_simulation(ranks=(2,), strategies=("ddp",)),
+        lambda: copy.deepcopy(SAMPLE),
+    ],
+    ids=["run", "simulation", "reproduction"],
+)
 def test_every_number_that_is_read_has_a_limit(make):
     assert [change for change, _ in mutations.accepted(make(), random.Random(1), (-1e308, 10**320))] == []
 
 
-@pytest.mark.parametrize(("key", "value"), [
-    ("optimal_ns", -6e6), ("predicted_ns", 5e-324), ("predicted_ns", 1e19), ("ranks", -1), ("samples_ns", [-1]),
-    ("gbps", 1e-300)])
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        ("optimal_ns", -6e6),
+        ("predicted_ns", 5e-324),
+        ("predicted_ns", 1e19),
+        ("ranks", -1),
+        ("samples_ns", [-1]),
+        ("gbps", 1e-300),
+    ],
+)
 def test_what_cannot_have_been_measured_is_refused(read, document, key, value):
     document["cases"][2][key] = value
     with pytest.raises(ResultError, match=rf"cases\[2\]\.{key}.* expected"):

@@ -5,8 +5,15 @@ import pytest
 from mergewise_report.lists import listed
 
 
-@pytest.mark.parametrize(("names", "plain", "with_and"), [
-    ("", "", ""), ("a", "a", "a"), ("ab", "a, b", "a and b"), ("abc", "a, b, c", "a, b and c"),
-    ("abcde", "a, b, c and 2 more", "a, b, c and 2 more")])
+@pytest.mark.parametrize(
+    ("names", "plain", "with_and"),
+    [
+        ("", "", ""),
+        ("a", "a", "a"),
+        ("ab", "a, b", "a and b"),
+        ("abc", "a, b, c", "a, b and c"),
+        ("abcde", "a, b, c and 2 more", "a, b, c and 2 more"),
+    ],
+)
 def test_a_long_list_counts_the_rest(names, plain, with_and):
     assert (listed(list(names), 3), listed(list(names), 3, " and ")) == (plain, with_and)

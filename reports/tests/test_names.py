@@ -14,8 +14,9 @@ def vary(document, strategy, options):
     return document
 
 
-@pytest.mark.parametrize(("caps", "texts"), [
-    ((2**20, 2**21), ("1MiB", "2MiB")), ((1000000, 1000001), ("1000000", "1000001"))])
+@pytest.mark.parametrize(
+    ("caps", "texts"), [((2**20, 2**21), ("1MiB", "2MiB")), ((1000000, 1000001), ("1000000", "1000001"))]
+)
 def test_a_name_has_the_options_that_differ_as_exactly_as_it_takes(read, document, caps, texts):
     cases = read(vary(document, "ddp", [{"cap_bytes": cap, "unit": "tensor"} for cap in caps])).cases
     assert metrics.display_names(cases) == [f"ddp cap_bytes={text}" for text in texts]

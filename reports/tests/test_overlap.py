@@ -14,7 +14,8 @@ def test_each_setting_is_compared_with_the_unchanged_one(read):
     (sweep,) = overlap.sweeps(result)
     assert plain(sweep.lead) == (
         "With NCCL unchanged, a step takes 111.0 ms. Faster: max_ctas=4 (105.0 ms) and max_ctas=8 (105.5 ms). "
-        "No measurable difference: register_buffers=true (110.0 ms). Slower: max_ctas=1 (130.0 ms).")
+        "No measurable difference: register_buffers=true (110.0 ms). Slower: max_ctas=1 (130.0 ms)."
+    )
     assert "max_ctas=4: transfer 18.0 ms, compute slowdown +2.0 %" in plain(overlap_slowdown.describe(sweep))
     assert len(overlap.unswept(result).cases) == 1
 

@@ -26,9 +26,15 @@ def directory(tmp_path, monkeypatch):
         cases[1]["flags"] = ["drift"] * (number == 3)
         (tmp_path / f"launch-{number}").mkdir()
         (tmp_path / f"launch-{number}/result.json").write_text(json.dumps(advised(document_of(*cases))))
-    (tmp_path / "launches.json").write_text(json.dumps({
-        "schema": "mergewise/launches/1", "launches": 3,
-        "cases": [{"medians_ns": [1e6 * ms for ms in own]} for own in zip(*STEPS, strict=True)]}))
+    (tmp_path / "launches.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/launches/1",
+                "launches": 3,
+                "cases": [{"medians_ns": [1e6 * ms for ms in own]} for own in zip(*STEPS, strict=True)],
+            }
+        )
+    )
     return tmp_path
 
 
@@ -50,10 +56,12 @@ def test_the_tables_have_the_interval_between_the_launches_and_every_sample(dire
     ddp, tuned = rows(directory / "export/cases.csv")
     middle, margin = sum(LOGS) / 3, 4.3027 * stdev(LOGS) / math.sqrt(3)
     assert [float(tuned[f"change{end}_fraction"]) for end in ("_low", "", "_high")] == pytest.approx(
-        [math.expm1(middle + side * margin) for side in (-1, 0, 1)])
+        [math.expm1(middle + side * margin) for side in (-1, 0, 1)]
+    )
     assert (ddp["change_verdict"], tuned["launches"], tuned["median_ns"]) == ("baseline", "3", tuned["step_ns"])
     assert [float(row["median_ns"]) for row in rows(directory / "export/launches.csv")] == [
-        1e6 * ms for steps in STEPS for ms in steps]
+        1e6 * ms for steps in STEPS for ms in steps
+    ]
     assert len({row["file"] for row in rows(directory / "export/samples.csv")}) == 3
 
 
@@ -63,12 +71,16 @@ def test_a_paper_gets_one_figure_of_the_pooled_steps(directory, capsys):
     assert "87.30" in figure.read_text() and "pool 3 launches" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize(("file", "old", "new", "said"), [
-    ("launch-2/result.json", '"tuned"', '"xla"', "is no measurement of the cases of"),
-    ("launches.json", "88000000.0", "1", "has other times than"),
-    ("launches.json", '"launches": 3', '"launches": 4', "launch-4/result.json: cannot be read"),
-    ("launches.json", '"launches": 3', '"launches": 3, "results": ["launch-1/result.json"]', "names 1 files"),
-    ("launches.json", '"launches": 3', '"launches": 3, "verdict": {"basis": 1}', "verdict.basis is 1")])
+@pytest.mark.parametrize(
+    ("file", "old", "new", "said"),
+    [
+        ("launch-2/result.json", '"tuned"', '"xla"', "is no measurement of the cases of"),
+        ("launches.json", "88000000.0", "1", "has other times than"),
+        ("launches.json", '"launches": 3', '"launches": 4', "launch-4/result.json: cannot be read"),
+        ("launches.json", '"launches": 3', '"launches": 3, "results": ["launch-1/result.json"]', "names 1 files"),
+        ("launches.json", '"launches": 3', '"launches": 3, "verdict": {"basis": 1}', "verdict.basis is 1"),
+    ],
+)
 def test_launches_that_do_not_belong_together_are_refused(directory, capsys, file, old, new, said):
     (directory / file).write_text((directory / file).read_text().replace(old, new))
     assert cli.main([str(directory)]) == 2 and said in capsys.readouterr().err

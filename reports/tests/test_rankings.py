@@ -26,8 +26,17 @@ MIB = 2**20
 def case(strategy, ms, spread=None, ends=None, count=25, **more):
     """It is simulated without a spread. Each strategy has a plan of its own unless `ends` is given."""
     made = copy.deepcopy((SIMULATED if spread is None else MEASURED)["cases"][0])
-    made.update(strategy=strategy, options={}, predicted_ns=1e6 * ms, within_optimal=strategy != "dear", gap=None,
-                spans=[], predicted_spans=[], compute_alone_ns=50e6, communication_cost_ns=None)
+    made.update(
+        strategy=strategy,
+        options={},
+        predicted_ns=1e6 * ms,
+        within_optimal=strategy != "dear",
+        gap=None,
+        spans=[],
+        predicted_spans=[],
+        compute_alone_ns=50e6,
+        communication_cost_ns=None,
+    )
     made["plan"].update(groups=ends or [sum(strategy.encode()), 9999], group_bytes=[MIB // 2, 3 * MIB], hash=strategy)
     if spread is not None:
         made["samples_ns"] = []
@@ -48,11 +57,17 @@ def test_the_page_names_the_topology(undrawn):
     assert "hierarchical exchange" in text
 
 
-@pytest.mark.parametrize(("options", "expected"), [
-    ({"cap_bytes": 25 * MIB, "first_cap_bytes": "auto", "unit": "tensor"}, True),
-    ({"cap_bytes": 25 * MIB, "first_cap_bytes": MIB}, True),
-    ({"cap_bytes": 25 * MIB, "first_cap_bytes": 25 * MIB}, False),
-    ({"cap_bytes": MIB}, False), ({"caps": "1,2"}, False), ({"find_unused_parameters": "true"}, False)])
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({"cap_bytes": 25 * MIB, "first_cap_bytes": "auto", "unit": "tensor"}, True),
+        ({"cap_bytes": 25 * MIB, "first_cap_bytes": MIB}, True),
+        ({"cap_bytes": 25 * MIB, "first_cap_bytes": 25 * MIB}, False),
+        ({"cap_bytes": MIB}, False),
+        ({"caps": "1,2"}, False),
+        ({"find_unused_parameters": "true"}, False),
+    ],
+)
 def test_only_ddp_with_its_default_options_is_the_default(read, options, expected):
     assert read(document_of(case("ddp", 1, options=options))).cases[0].is_default == expected
 
@@ -69,8 +84,11 @@ def test_strategies_with_the_same_plan_are_never_ranked_against_each_other(read)
     result = read(document_of(*twins, case("ddp", 110, 1), case("wfbp", 200, 1)))
     (group,) = page.run_view(result, "r1").groups.values()
     assert [(line.row.name, line.place, line.tags, line.shade) for line in group.ranking.lines] == [
-        ("mg_wfbp", "=1", [], ""), ("single", "=1", ["same plan as mg_wfbp"], ""), ("DDP's default", "=1", [], ""),
-        ("wfbp", "4", [], "loss3")]
+        ("mg_wfbp", "=1", [], ""),
+        ("single", "=1", ["same plan as mg_wfbp"], ""),
+        ("DDP's default", "=1", [], ""),
+        ("wfbp", "4", [], "loss3"),
+    ]
     assert headlines.of_page(read(document_of(*twins))).lead == "`mg_wfbp` ties for first place with `single`."
 
 
@@ -83,9 +101,15 @@ def test_the_same_buckets_sent_in_another_way_are_another_plan(read):
 
 def two_models():
     other = {"workload": {**SIMULATED["cases"][0]["workload"], "name": "other"}}
-    return [case("ddp", 100), case("tuned", 80), case("wfbp", 250),
-            case("ddp", 50, compressor="topk", flags=["compression_modelled"]),
-            case("ddp", 400, **other), case("tuned", 399, **other), case("wfbp", 440, **other)]
+    return [
+        case("ddp", 100),
+        case("tuned", 80),
+        case("wfbp", 250),
+        case("ddp", 50, compressor="topk", flags=["compression_modelled"]),
+        case("ddp", 400, **other),
+        case("tuned", 399, **other),
+        case("wfbp", 440, **other),
+    ]
 
 
 def test_several_models_have_one_chart_against_the_default(read):
@@ -93,7 +117,8 @@ def test_several_models_have_one_chart_against_the_default(read):
     chart = page.run_view(read(document), "r1").overview.renditions.data
     score, first, compressed, second = chart.blocks
     assert first.rows == {
-        "dense": {"DDP's default": ("=", "page"), "tuned": ("−20", "gain2"), "wfbp": ("2.5×", "loss3")}}
+        "dense": {"DDP's default": ("=", "page"), "tuned": ("−20", "gain2"), "wfbp": ("2.5×", "loss3")}
+    }
     assert (plain(compressed.time), compressed.rows) == ("50.0 ms", {"topk*": {"DDP's default": ("=", "page")}})
     assert (chart.strategies[0], score.rows["dense"]["tuned"]) == ("tuned", ("−11", "gain2"))
     assert (second.model, plain(second.time), second.rows["dense"]["tuned"]) == ("other", "400 ms", ("−0.2", "page"))
@@ -102,8 +127,11 @@ def test_several_models_have_one_chart_against_the_default(read):
 
 
 def test_a_large_factor_from_few_samples_is_undecided(read):
-    result = read(document_of(*(case(name, ms, 1, count=4, ranks=ranks)
-                                for ranks in (2, 4) for name, ms in (("ddp", 100), ("wfbp", 830)))))
+    result = read(
+        document_of(
+            *(case(name, ms, 1, count=4, ranks=ranks) for ranks in (2, 4) for name, ms in (("ddp", 100), ("wfbp", 830)))
+        )
+    )
     figure = page.run_view(result, "r1").overview
     text, colour = figure.renditions.data.blocks[-1].rows["dense"]["wfbp"]
     assert text == "8.3×" and dict(figure.legend)[colour].startswith("undecided")
@@ -111,15 +139,20 @@ def test_a_large_factor_from_few_samples_is_undecided(read):
 
 def test_a_chart_of_many_settings_keeps_every_model_and_says_what_it_leaves_out(read, monkeypatch):
     monkeypatch.setattr(overview, "MAX_ROWS", 48)
-    cases = [case("ddp", 100, ranks=ranks, workload={**SIMULATED["cases"][0]["workload"], "name": name})
-             for name in "ab" for ranks in range(1, 31)]
+    cases = [
+        case("ddp", 100, ranks=ranks, workload={**SIMULATED["cases"][0]["workload"], "name": name})
+        for name in "ab"
+        for ranks in range(1, 31)
+    ]
     chart = page.run_view(read(document_of(*cases)), "r1").overview.renditions.data
     assert chart.left_out == 12
     assert {(b.model, plain(b.place)) for b in chart.blocks} >= {("a", "1 rank"), ("b", "30 ranks")}
 
 
-@pytest.mark.parametrize(("flag", "mark"), [
-    ("compression_modelled", "Compression costs are modeled"), ("costs_scaled", "costs are scaled, not measured")])
+@pytest.mark.parametrize(
+    ("flag", "mark"),
+    [("compression_modelled", "Compression costs are modeled"), ("costs_scaled", "costs are scaled, not measured")],
+)
 def test_costs_that_were_not_measured_are_marked_at_the_top(undrawn, flag, mark):
     made = undrawn(document_of(case("ddp", 100), case("ddp", 50, compressor="topk", flags=[flag])))
     assert f"{mark} (1 of 2" in re.search(r"<summary>(.*?)</summary>", made)[1]
@@ -129,7 +162,8 @@ def test_warnings_of_all_cases_take_one_line(undrawn):
     flags = ["oversubscribed", "few_samples", "one_host"]
     made = undrawn(document_of(case("ddp", 100, 1, flags=flags), case("wfbp", 200, 1, flags=[*flags, "unstable"])))
     assert plain(re.search(r"<summary>(.*?)</summary>", made)[1]) == (
-        "One host, no network · More threads than CPUs · Warm-up never settled (1 of 2 cases) · Few samples")
+        "One host, no network · More threads than CPUs · Warm-up never settled (1 of 2 cases) · Few samples"
+    )
     assert re.findall(r'class="notes">(.*?)<', made) == ["warm-up never settled"]
 
 

@@ -24,7 +24,7 @@ def test_of_many_ranks_the_latest_are_shown(read, document):
 
 
 def test_findings_are_said_once_and_host_names_stay_text(page_of, document):
-    page = page_of(sample_results.with_slow_hosts(document, name="<script>\"n"))
+    page = page_of(sample_results.with_slow_hosts(document, name='<script>"n'))
     assert page.count("Late rank:") == page.count("Slow link:") == 1
     assert "Which rank the others wait for" in page and "Links between neighbors: 4" in page
     assert "<script>" not in without_our_script(page) and "3 on &lt;script&gt;&#34;n3" in page

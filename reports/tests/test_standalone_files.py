@@ -50,8 +50,9 @@ def test_sheets_have_the_numbers_that_the_page_shows(export, document):
     assert [float(row["iteration_ns"]) for row in samples if row["case"] == "0"] == whole["samples_ns"]
 
 
-@pytest.mark.parametrize(("name", "cell"), [
-    ("=1+1", "'=1+1"), (" @a", "' @a"), ("007", "'007"), ("a;=1", "a;'=1"), ('a,"b"\nß', 'a,"b"\nß')])
+@pytest.mark.parametrize(
+    ("name", "cell"), [("=1+1", "'=1+1"), (" @a", "' @a"), ("007", "'007"), ("a;=1", "a;'=1"), ('a,"b"\nß', 'a,"b"\nß')]
+)
 def test_text_stays_text_and_numbers_stay_numbers(export, one_figure, name, cell):
     one_figure["cases"][0]["tax_ns"] = -5
     (row,) = rows(export({**one_figure, "name": name}, "--csv") / "cases.csv")
@@ -92,9 +93,13 @@ def test_the_tables_have_the_verdict_and_the_scores(export):
     assert float(scores[0]["change_fraction"]) == pytest.approx((ratios[0] * ratios[1]) ** 0.5 - 1)
 
 
-@pytest.mark.parametrize(("change", "why"), [
-    ({"status": "failed", "reason": "wrong sums"}, "none of its cases has a time (wrong sums)"),
-    ({"flags": ["pretended"]}, "its GPUs were emulated or shared")])
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        ({"status": "failed", "reason": "wrong sums"}, "none of its cases has a time (wrong sums)"),
+        ({"flags": ["pretended"]}, "its GPUs were emulated or shared"),
+    ],
+)
 def test_an_export_that_draws_nothing_says_why(export, one_figure, capsys, change, why):
     one_figure["cases"][0] |= change
     assert list(export(one_figure, "--paper").iterdir()) == []

@@ -20,8 +20,11 @@ SWEPT = {
 
 
 def swept(axis, strategies=("ddp", "tuned")):
-    cases = [case(name, ms, **SWEPT[axis](x), bound_ns=40e6)
-             for x in (4, 2) for name, ms in zip(strategies, (100, 100 - 10 * x), strict=True)]
+    cases = [
+        case(name, ms, **SWEPT[axis](x), bound_ns=40e6)
+        for x in (4, 2)
+        for name, ms in zip(strategies, (100, 100 - 10 * x), strict=True)
+    ]
     return document_of(*cases, config={"hardware": {"network_latency_us": [4, 2]}} if axis == "latency" else {})
 
 
@@ -30,7 +33,10 @@ def test_a_value_that_differs_between_jobs_has_a_named_curve_for_each_strategy(r
     result = read(swept(axis))
     (sweep,) = job_sweeps(result)
     assert {curve.name: [(point.x, round(point.y, 6)) for point in curve.points] for curve in sweep.changes.curves} == {
-        "tuned": [(2, -0.2), (4, -0.4)], "DDP's default": [(2, 0), (4, 0)], "all-reduce bound": [(2, -0.6), (4, -0.6)]}
+        "tuned": [(2, -0.2), (4, -0.4)],
+        "DDP's default": [(2, 0), (4, 0)],
+        "all-reduce bound": [(2, -0.6), (4, -0.6)],
+    }
     drawn = {text.get_text() for text in sweep_panels.draw([sweep.changes], canvas.HALF).axes[0].texts}
     assert drawn >= {"tuned", "DDP's default", "all-reduce bound", "resnet50"}
     assert f"The strategies by {axis}" in undrawn(swept(axis))
@@ -51,8 +57,11 @@ def test_two_clusters_are_no_sweep(read):
 
 def test_an_option_of_a_compressor_gives_a_curve_for_each_strategy(read):
     steps = {"none": 300, "topk": 100, "topk density=0.1": 200}
-    cases = [case(name, ms + more, compressor=compressor)
-             for compressor, ms in steps.items() for name, more in (("ddp", 0), ("wfbp", 9))]
+    cases = [
+        case(name, ms + more, compressor=compressor)
+        for compressor, ms in steps.items()
+        for name, more in (("ddp", 0), ("wfbp", 9))
+    ]
     config = {"compressors": ["none", {"topk": {"density": 0.001}}, {"topk": {"density": 0.1}}]}
     (sweep,) = option_sweeps(read(document_of(*cases, config=config)))
     assert [(point.value, point.ns) for point in sweep.curves["wfbp with topk"]] == [(0.001, 109e6), (0.1, 209e6)]

@@ -13,6 +13,7 @@ from test_rankings import case, document_of
 
 def with_verdict(read, document):
     """Stores the derived verdict in the binary's format, for the test to change."""
+
     def listed(value):
         if isinstance(value, dict):
             return {key: listed(item) for key, item in value.items()}
@@ -24,8 +25,12 @@ def with_verdict(read, document):
 
 
 def two_jobs(spread=1):
-    return document_of(*(case(name, ms, spread, ranks=ranks) for name, ms, ranks in (
-        ("ddp", 100, 2), ("tuned", 50, 2), ("ddp", 100, 4), ("tuned", 128, 4))))
+    return document_of(
+        *(
+            case(name, ms, spread, ranks=ranks)
+            for name, ms, ranks in (("ddp", 100, 2), ("tuned", 50, 2), ("ddp", 100, 4), ("tuned", 128, 4))
+        )
+    )
 
 
 def test_a_stored_verdict_is_read_whole(read):
@@ -36,29 +41,41 @@ def test_the_stored_order_decides_whatever_the_times_say(read):
     document = with_verdict(read, two_jobs())
     fast, slow = document["verdict"]["rankings"][0]["rows"]
     document["verdict"]["rankings"][0]["rows"] = [
-        slow | {"place": 1, "leads": True}, fast | {"place": 2, "leads": False}]
+        slow | {"place": 1, "leads": True},
+        fast | {"place": 2, "leads": False},
+    ]
     assert [(row.case.strategy, row.place) for row in metrics.sections(read(document))[0].timed] == [
-        ("ddp", 1), ("tuned", 2)]
+        ("ddp", 1),
+        ("tuned", 2),
+    ]
 
 
-@pytest.mark.parametrize(("path", "value", "said"), [
-    (["basis"], "guessed", "verdict.basis is 'guessed', which is none of"),
-    (["rankings"], [], "verdict.rankings has case 0 0 times"),
-    (["rankings"], 5, "verdict.rankings must be a list"),
-    (["rankings", 0, "cases"], [0, 1, 2], "verdict.rankings has case 2 2 times"),
-    (["rankings", 0, "cases"], [0, 9], "verdict.rankings[0].cases[1] is 9, expected the index"),
-    (["rankings", 0, "baseline"], 2, "verdict.rankings[0].baseline is 2, expected the index of a ranked case"),
-    (["rankings", 0, "rows", 0, "case"], 3, "rows[0].case is 3, expected the index of a timed case of this ranking"),
-    (["rankings", 0, "rows", 0, "case"], 0, "verdict.rankings[0].rows has a case twice"),
-    (["rankings", 0, "rows", 0, "case"], None, "rows[0].case must be a number"),
-    (["rankings", 0, "rows", 0, "step_ns"], -1, "rows[0].step_ns is -1, expected 0 or more"),
-    (["rankings", 0, "rows", 0, "leads"], "yes", "rows[0].leads must be true or false"),
-    (["rankings", 0, "rows", 0, "change", "verdict"], [], "rows[0].change.verdict is [], which is none of"),
-    (["rankings", 0, "rows", 0, "change", "value"], -2, "rows[0].change.value is -2, expected -1 or more"),
-    (["scores", 0, "rankings"], [0, 2], "verdict.scores[0].rankings[1] is 2"),
-    (["scores", 0, "rows", 0, "cases"], [1], "verdict.scores[0].rows[0].cases has 1 cases"),
-    (["scores", 0, "rows", 0, "cases"], [3, 1], "verdict.scores[0].rows[0].cases[0] is 3"),
-    (["headlines", 0, "leaders"], [4], "verdict.headlines[0].leaders[0] is 4")])
+@pytest.mark.parametrize(
+    ("path", "value", "said"),
+    [
+        (["basis"], "guessed", "verdict.basis is 'guessed', which is none of"),
+        (["rankings"], [], "verdict.rankings has case 0 0 times"),
+        (["rankings"], 5, "verdict.rankings must be a list"),
+        (["rankings", 0, "cases"], [0, 1, 2], "verdict.rankings has case 2 2 times"),
+        (["rankings", 0, "cases"], [0, 9], "verdict.rankings[0].cases[1] is 9, expected the index"),
+        (["rankings", 0, "baseline"], 2, "verdict.rankings[0].baseline is 2, expected the index of a ranked case"),
+        (
+            ["rankings", 0, "rows", 0, "case"],
+            3,
+            "rows[0].case is 3, expected the index of a timed case of this ranking",
+        ),
+        (["rankings", 0, "rows", 0, "case"], 0, "verdict.rankings[0].rows has a case twice"),
+        (["rankings", 0, "rows", 0, "case"], None, "rows[0].case must be a number"),
+        (["rankings", 0, "rows", 0, "step_ns"], -1, "rows[0].step_ns is -1, expected 0 or more"),
+        (["rankings", 0, "rows", 0, "leads"], "yes", "rows[0].leads must be true or false"),
+        (["rankings", 0, "rows", 0, "change", "verdict"], [], "rows[0].change.verdict is [], which is none of"),
+        (["rankings", 0, "rows", 0, "change", "value"], -2, "rows[0].change.value is -2, expected -1 or more"),
+        (["scores", 0, "rankings"], [0, 2], "verdict.scores[0].rankings[1] is 2"),
+        (["scores", 0, "rows", 0, "cases"], [1], "verdict.scores[0].rows[0].cases has 1 cases"),
+        (["scores", 0, "rows", 0, "cases"], [3, 1], "verdict.scores[0].rows[0].cases[0] is 3"),
+        (["headlines", 0, "leaders"], [4], "verdict.headlines[0].leaders[0] is 4"),
+    ],
+)
 def test_a_damaged_verdict_is_refused_at_its_place(read, path, value, said):
     document = with_verdict(read, two_jobs())
     owner = document["verdict"]

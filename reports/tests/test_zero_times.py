@@ -11,7 +11,8 @@ import sample_simulation
 @pytest.mark.parametrize(("strategies", "ranks"), [(["wfbp"], [1]), (["single"], [1]), (["wfbp", "single"], [1, 4])])
 def test_a_simulated_iteration_of_no_time_is_a_page_with_dashes(page_of, strategies, ranks):
     document = sample_simulation.make_simulation(
-        places=(("slow", 1.0), ("fast", 10.0)), ranks=(1, 4), strategies=("wfbp", "single"))
+        places=(("slow", 1.0), ("fast", 10.0)), ranks=(1, 4), strategies=("wfbp", "single")
+    )
     for case in document["cases"]:
         case["compute_alone_ns"] = 0
         if case["strategy"] in strategies and case["ranks"] in ranks:

@@ -26,27 +26,45 @@ document.querySelectorAll('.case').forEach(one => one.style.contentVisibility = 
 def history() -> dict[str, object]:
     """An export in which the first of two cases gets slower at the tenth entry, and a user's text is everywhere."""
     series = [{"name": name, "unit": "ns", "machine": [["gpu", f"A100 {EVIL}"]]} for name in (f"ddp {EVIL}", "wfbp")]
-    additions = [{"label": f"abcdef{night:02} {EVIL}", "added": f"2026-03-{night + 1:02}T10:00:00", "values": {
-        0: 1e6 * (1.5 if night >= 9 else 1) + 1e3 * (night % 3), 1: EVIL if night == 2 else 2e6 + 1e3 * (night % 2)},
-        "software": {"host": "n01", "NCCL": EVIL if night >= 9 else "2.28"},
-        "details": {0: {"margin": 0.02, "plans": {f"{2 if night >= 9 else 4} buckets #{EVIL}": 1},
-                        "distrust": [EVIL]}}}
-        for night in range(12)]
-    return {"schema": "mergewise/history/1", "series": series, "additions": additions,
-            "anchors": [{"label": additions[0]["label"], "moved": ""}]}
+    additions = [
+        {
+            "label": f"abcdef{night:02} {EVIL}",
+            "added": f"2026-03-{night + 1:02}T10:00:00",
+            "values": {
+                0: 1e6 * (1.5 if night >= 9 else 1) + 1e3 * (night % 3),
+                1: EVIL if night == 2 else 2e6 + 1e3 * (night % 2),
+            },
+            "software": {"host": "n01", "NCCL": EVIL if night >= 9 else "2.28"},
+            "details": {
+                0: {"margin": 0.02, "plans": {f"{2 if night >= 9 else 4} buckets #{EVIL}": 1}, "distrust": [EVIL]}
+            },
+        }
+        for night in range(12)
+    ]
+    return {
+        "schema": "mergewise/history/1",
+        "series": series,
+        "additions": additions,
+        "anchors": [{"label": additions[0]["label"], "moved": ""}],
+    }
 
 
 @pytest.fixture(scope="module")
 def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("pages")
     (directory / "export.json").write_text(json.dumps(history()))
-    commands = [["compare", str(OLD / "night"), str(OLD / "night"), "--label-new", EVIL, "--html", "compare"],
-                ["history", "check", "--db", str(OLD / "history.db"), "--html", "old"],
-                ["history", "import", "export.json"],
-                ["history", "html", "-o", "history", "--repository", "https://example.com/a/b"]]
-    subprocess.run([sys.executable, "-c", f"from mergewise_track.cli import main\nfor one in {commands}: main(one)"],
-                   cwd=directory, env={**os.environ, "PYTHONPATH": str(ROOT / "reports"), "MERGEWISE_HISTORY": "db"},
-                   check=True)
+    commands = [
+        ["compare", str(OLD / "night"), str(OLD / "night"), "--label-new", EVIL, "--html", "compare"],
+        ["history", "check", "--db", str(OLD / "history.db"), "--html", "old"],
+        ["history", "import", "export.json"],
+        ["history", "html", "-o", "history", "--repository", "https://example.com/a/b"],
+    ]
+    subprocess.run(
+        [sys.executable, "-c", f"from mergewise_track.cli import main\nfor one in {commands}: main(one)"],
+        cwd=directory,
+        env={**os.environ, "PYTHONPATH": str(ROOT / "reports"), "MERGEWISE_HISTORY": "db"},
+        check=True,
+    )
     for name in ("compare", "old", "history"):
         (directory / name).rename(directory / f"{name}.html")
     return directory
@@ -103,8 +121,9 @@ def test_hovering_a_curve_shows_its_size(browser: Browser, pages: Path) -> None:
     assert EVIL in browser.evaluate("document.querySelector('.sides').innerText")
 
 
-@pytest.mark.parametrize(("page", "items", "typed"), [
-    ("history", ".case", "WFBP"), ("compare", ".cases tbody tr", "level=3 pack")])
+@pytest.mark.parametrize(
+    ("page", "items", "typed"), [("history", ".case", "WFBP"), ("compare", ".cases tbody tr", "level=3 pack")]
+)
 def test_typing_filters_the_cases(browser: Browser, pages: Path, page: str, items: str, typed: str) -> None:
     shown = f"[...document.querySelectorAll('{items}')].filter(one => one.offsetHeight).map(one => one.dataset.keys)"
     browser.open(pages / f"{page}.html", 1280)

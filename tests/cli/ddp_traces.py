@@ -118,8 +118,15 @@ class Writer:
             self.add("user_annotation", f"gloo:{name}", start, end, thread, **self.shape(size))
         else:
             self.add("user_annotation", f"nccl:{name}", at, at + 0.1, **self.shape(size))
-            self.launch("kernel", "ncclDevKernel_Generic(ncclDevComm*)", at, start, end, 20,
-                        **{"Collective name": plain, "In msg nelems": size // 4, "dtype": "Float"})
+            self.launch(
+                "kernel",
+                "ncclDevKernel_Generic(ncclDevComm*)",
+                at,
+                start,
+                end,
+                20,
+                **{"Collective name": plain, "In msg nelems": size // 4, "dtype": "Float"},
+            )
 
     def backward(self, start: float, ends: dict[int, float]) -> None:
         run, buckets = self.run, self.run.buckets()
@@ -128,8 +135,9 @@ class Writer:
         for index, size in enumerate(run.sizes):
             ready = start + run.backward
             self.add("cpu_op", NODE + "MmBackward0", start - 5, start - 4.5)
-            self.compute("MmBackward0", start, ready, start - 5,
-                         **{"Sequence number": self.sequence - index, "Fwd thread id": 1})
+            self.compute(
+                "MmBackward0", start, ready, start - 5, **{"Sequence number": self.sequence - index, "Fwd thread id": 1}
+            )
             at = ready if run.gloo else start - 3
             self.add("cpu_op", NODE + GRADIENT, at - 1, at + 0.2)
             self.add("cpu_op", GRADIENT, at - 0.9, at - 0.5, **self.shape(size))

@@ -21,8 +21,13 @@ INSERT INTO NVTX_PAYLOAD_SCHEMA_ENTRIES VALUES (7, 18, 'NCCL communicator ID', N
 CREATE TABLE CUPTI_ACTIVITY_KIND_RUNTIME (start, end, eventClass, globalTid, correlationId, nameId);
 CREATE TABLE CUPTI_ACTIVITY_KIND_KERNEL (start, end, deviceId, streamId, correlationId, globalPid, demangledName);
 """
-CALLS = {"allreduce": "AllReduce", "_allgather_base": "AllGather", "_reduce_scatter_base": "ReduceScatter",
-         "send": "Send", "recv": "Recv"}
+CALLS = {
+    "allreduce": "AllReduce",
+    "_allgather_base": "AllGather",
+    "_reduce_scatter_base": "ReduceScatter",
+    "send": "Send",
+    "recv": "Recv",
+}
 
 
 class Writer:
@@ -47,13 +52,26 @@ class Writer:
 
     def call(self, name: str, start: float, end: float, thread: int = 1) -> None:
         self.launches += 1
-        self.insert("CUPTI_ACTIVITY_KIND_RUNTIME", *_ns(start, end), 0, self.thread(thread), self.launches,
-                    self.text(name + "_v7000"))
+        self.insert(
+            "CUPTI_ACTIVITY_KIND_RUNTIME",
+            *_ns(start, end),
+            0,
+            self.thread(thread),
+            self.launches,
+            self.text(name + "_v7000"),
+        )
 
     def kernel(self, name: str, start: float, end: float, stream: int = 7) -> None:
         """It belongs to the last call."""
-        self.insert("CUPTI_ACTIVITY_KIND_KERNEL", *_ns(start, end), self.rank, stream, self.launches, self.thread(0),
-                    self.text(name))
+        self.insert(
+            "CUPTI_ACTIVITY_KIND_KERNEL",
+            *_ns(start, end),
+            self.rank,
+            stream,
+            self.launches,
+            self.thread(0),
+            self.text(name),
+        )
 
     def close(self) -> Path:
         self.database.commit()
@@ -101,8 +119,13 @@ def export_of_run(file: Path, ranks: range = range(2)) -> Path:
             whole, bucket = f" of {plan}, rank {writer.rank}", f", group 0 of {plan}, 400 bytes, rank {writer.rank}"
             writer.range(f"tiny, batch 2, {plan}, none, {phase}", at, at + 900)
             writer.range("iteration" + whole, at + 1, at + 90)
-            stages = [("forward" + whole, 100, 200), ("backward" + bucket, 200, 380), ("backward" + bucket, 384, 400),
-                      ("compress" + bucket, 400, 410), ("collective" + bucket, sent, sent + 100 + 20 * writer.rank)]
+            stages = [
+                ("forward" + whole, 100, 200),
+                ("backward" + bucket, 200, 380),
+                ("backward" + bucket, 384, 400),
+                ("compress" + bucket, 400, 410),
+                ("collective" + bucket, sent, sent + 100 + 20 * writer.rank),
+            ]
             for index, (name, start, end) in enumerate(stages, 1):
                 writer.range(name, at + 10 * index, at + 10 * index + 5)
                 writer.call("cudaLaunchKernel", at + 10 * index + 1, at + 10 * index + 2)

@@ -14,7 +14,10 @@ from processes import ROOT
 def page_of(result: Path, *others: Path) -> str:
     """The words of the result's page."""
     page = result.with_suffix(".html")
-    subprocess.run([sys.executable, "-m", "mergewise_report", "html", result, *others, "-o", page],
-                   env={**os.environ, "PYTHONPATH": str(ROOT / "reports")}, check=True)
+    subprocess.run(
+        [sys.executable, "-m", "mergewise_report", "html", result, *others, "-o", page],
+        env={**os.environ, "PYTHONPATH": str(ROOT / "reports")},
+        check=True,
+    )
     text = re.sub(r"(?s)<style.*?</style>|<[^>]*>", " ", page.read_text("utf-8"))
     return " ".join(html.unescape(text).split())

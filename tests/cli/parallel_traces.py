@@ -50,8 +50,12 @@ class Mesh:
         def gather() -> None:
             if self.shards > 1 and not (self.gather_once and (back or batch)):
                 with job.span("FSDP::all_gather"):
-                    job.collective("_allgather_base", self.unit // self.shards, BUCKETS,
-                                   _groups(job.active, self.tensor, self.shards))
+                    job.collective(
+                        "_allgather_base",
+                        self.unit // self.shards,
+                        BUCKETS,
+                        _groups(job.active, self.tensor, self.shards),
+                    )
                 for free in job.free:
                     free[-1] = free[BUCKETS]  # Compute waits for this event, and not for later reduce-scatters.
 
@@ -80,8 +84,12 @@ class Mesh:
             for free in job.free:
                 free[REPLICAS] = max(free[REPLICAS], free[BUCKETS])
             job.per_mib *= self.across
-            job.collective("allreduce", self.unit // self.shards, REPLICAS,
-                           _groups(job.active, self.tensor * self.shards, self.replicas))
+            job.collective(
+                "allreduce",
+                self.unit // self.shards,
+                REPLICAS,
+                _groups(job.active, self.tensor * self.shards, self.replicas),
+            )
             job.per_mib /= self.across
 
     def _send(self, job: Job, source: int, target: int) -> None:

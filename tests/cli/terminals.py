@@ -18,8 +18,13 @@ def in_terminal(command: list[str], columns: int, typed: str = "", prompt: str =
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, columns, 0, 0))
     # A shell edits its command line only on its controlling terminal, and prints its prompt to standard error.
-    process = subprocess.Popen(["setsid", "--ctty", "--wait", *command], stdin=theirs, stdout=theirs,
-                               stderr=theirs if typed else subprocess.DEVNULL, env={**os.environ, **environment})
+    process = subprocess.Popen(
+        ["setsid", "--ctty", "--wait", *command],
+        stdin=theirs,
+        stdout=theirs,
+        stderr=theirs if typed else subprocess.DEVNULL,
+        env={**os.environ, **environment},
+    )
     os.close(theirs)
     output = b""
     with suppress(OSError):  # Reading fails once the program has ended.

@@ -36,25 +36,33 @@ def words(text):
 
 
 def write_model(sizes, backward_us):
-    tensors = [{"name": f"t{i}", "bytes": size, "backward_us": time}
-               for i, (size, time) in enumerate(zip(sizes, backward_us, strict=True))]
-    Path("model.json").write_text(json.dumps(
-        {"schema": "mergewise/model/1", "name": "<own>", "forward_us": sum(backward_us) / 2, "tensors": tensors}))
+    tensors = [
+        {"name": f"t{i}", "bytes": size, "backward_us": time}
+        for i, (size, time) in enumerate(zip(sizes, backward_us, strict=True))
+    ]
+    Path("model.json").write_text(
+        json.dumps(
+            {"schema": "mergewise/model/1", "name": "<own>", "forward_us": sum(backward_us) / 2, "tensors": tensors}
+        )
+    )
 
 
 def draw_setting(seed):
     draw = random.Random(seed)
     if draw.random() < 0.4:
         count = draw.randint(1, 60)
-        write_model([4 * int(10 ** draw.uniform(0, 7)) for _ in range(count)],
-                    [draw.randint(1, 3000) for _ in range(count)])
+        write_model(
+            [4 * int(10 ** draw.uniform(0, 7)) for _ in range(count)], [draw.randint(1, 3000) for _ in range(count)]
+        )
         model = "model.json"
     else:
         model = draw.choice(["resnet18", "resnet50", "vgg11", "gpt2 --sequence-length 128", "bert_base"])
         model += f" --batch {draw.choice([1, 8, 32])} --arithmetic {draw.choice(['fp32', 'fp16'])}"
-    return (f"--model {model} --gpu {draw.choice(GPUS)} --nodes {draw.choice([1, 2, 3, 16])} "
-            f"--gpus-per-node {draw.choice([1, 2, 8])} --network-gbps {draw.choice([1, 10, 25, 100, 400])} "
-            f"--accumulation {draw.choice([1, 1, 4])}")
+    return (
+        f"--model {model} --gpu {draw.choice(GPUS)} --nodes {draw.choice([1, 2, 3, 16])} "
+        f"--gpus-per-node {draw.choice([1, 2, 8])} --network-gbps {draw.choice([1, 10, 25, 100, 400])} "
+        f"--accumulation {draw.choice([1, 1, 4])}"
+    )
 
 
 def flags_of_code(code):
@@ -79,14 +87,24 @@ def flags_of_code(code):
 
 def flags_of_fsdp_code(code):
     sync = "last" if "gradient_sync(" in code else "all_reduce_last" if "all_reduce(" in code else "always"
-    options = {"shard_ranks": re.search(r"init_device_mesh\(.*?(\d+),?\)", code)[1], "sync": sync,
-               "reshard_after_forward": "forward=False" not in code,
-               "reshard_after_backward": "after_backward" not in code,
-               "checkpointing": "checkpointing" in code,
-               **{key: {"float32": "fp32", "float16": "fp16", "bfloat16": "bf16"}[name]
-                  for key, name in re.findall(r"(\w+_dtype)=torch\.(\w+)", code)}}
-    return ["--strategy", "fsdp", "--compressor", "int8" if '"int8"' in code else "none",
-            *(f"--option={key}={value}".lower() for key, value in options.items())]
+    options = {
+        "shard_ranks": re.search(r"init_device_mesh\(.*?(\d+),?\)", code)[1],
+        "sync": sync,
+        "reshard_after_forward": "forward=False" not in code,
+        "reshard_after_backward": "after_backward" not in code,
+        "checkpointing": "checkpointing" in code,
+        **{
+            key: {"float32": "fp32", "float16": "fp16", "bfloat16": "bf16"}[name]
+            for key, name in re.findall(r"(\w+_dtype)=torch\.(\w+)", code)
+        },
+    }
+    return [
+        "--strategy",
+        "fsdp",
+        "--compressor",
+        "int8" if '"int8"' in code else "none",
+        *(f"--option={key}={value}".lower() for key, value in options.items()),
+    ]
 
 
 def check_setting(program, flags):
@@ -101,7 +119,7 @@ def check_setting(program, flags):
     answer = re.sub(r"\n\n(    .*\n+)+", "\n", text).partition("\nResult: ")[0]
     answer = re.sub(r"(?s)\n\nsetting +in PyTorch.*?\n\n- Tied.*?\n\n", "\n", answer)  # It stands for the code.
     # At 80 columns the names of FSDP's settings wrap, and the assumptions above them may then scroll out.
-    assumed = text[text.index(advice["assumptions"][:20]):].partition("\n\n")[0].count("\n") + 1
+    assumed = text[text.index(advice["assumptions"][:20]) :].partition("\n\n")[0].count("\n") + 1
     assert assumed <= 8 and len(answer.splitlines()) - assumed * (advice["outcome"] == "shard") <= 30, text
 
     lossless, advised = (advice["candidates"][advice[key]] for key in ("lossless", "advised"))
@@ -122,17 +140,22 @@ def check_setting(program, flags):
     fastest = min(row["step_ns"] for row in shown if row["compressor"] in safe and row["fits"] is not False)
     assert not advised["lossy"] or lossless["step_ns"] > 1.1 * fastest
     assert advised["step_ns"] <= 1.1 * fastest
-    rivals = program.json("simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", f"none,{half},int8",
-                          "--json")["cases"]
+    rivals = program.json(
+        "simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", f"none,{half},int8", "--json"
+    )["cases"]
     for case in (case for case in rivals if case["predicted_ns"]):
         mentioned = [row["step_ns"] for row in shown if row["compressor"] == case["compressor"]]
         assert min([*mentioned, lossless["step_ns"]]) <= case["predicted_ns"] / SIMPLER_BUCKETS
     return advice
 
 
-@pytest.mark.parametrize("seed", [
-    pytest.param(seed, marks=[] if seed < 4 else pytest.mark.extended if seed < 20 else pytest.mark.nightly)
-    for seed in range(300)])
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(seed, marks=[] if seed < 4 else pytest.mark.extended if seed < 20 else pytest.mark.nightly)
+        for seed in range(300)
+    ],
+)
 def test_a_drawn_setting_gets_one_advice_that_holds(program, seed):
     check_setting(program, draw_setting(seed))
 
@@ -143,8 +166,11 @@ def test_a_lossy_advice_that_also_names_the_deferring_call_holds_too(program):
 
 
 def test_a_lossy_advice_tells_sharding_from_the_best_lossless_buckets(program):
-    _, advice = ask(program, "--model bert_base --batch 64 --gpu a100 --arithmetic bf16 --nodes 8 --network-gbps 100 "
-                             "--strategy ddp --option bucket_cap_mb=500")
+    _, advice = ask(
+        program,
+        "--model bert_base --batch 64 --gpu a100 --arithmetic bf16 --nodes 8 --network-gbps 100 "
+        "--strategy ddp --option bucket_cap_mb=500",
+    )
     assert advice["outcome"] == "compress" and "sharding" in advice["candidates"][advice["lossless"]]
     (buckets,) = (note for note in advice["notes"] if note.startswith("Among bucket sizes"))
     assert buckets.endswith("is DDP's default.") and "DDP's default" in [row["cells"][0] for row in advice["rows"]]
@@ -187,11 +213,17 @@ def test_one_cap_is_preferred_to_a_list(program):
     assert re.fullmatch(r"model = DistributedDataParallel\(model, bucket_cap_mb=\d+\)", ask(program, RESNET)[1]["code"])
 
 
-@pytest.mark.parametrize(("given", "tried"), [
-    ("--compressor none", {"none"}), ("--compressor int4", {"none", "int4"}),
-    ("--compressor topk,density=0.01,fp16", {"none", "topk density=0.01", "fp16"}),
-    ("--grad-dtype bf16", {"none", "int8"}), ("", {"none", "bf16", "int8"}),
-    ("--arithmetic fp16", {"none", "fp16", "int8"})])
+@pytest.mark.parametrize(
+    ("given", "tried"),
+    [
+        ("--compressor none", {"none"}),
+        ("--compressor int4", {"none", "int4"}),
+        ("--compressor topk,density=0.01,fp16", {"none", "topk density=0.01", "fp16"}),
+        ("--grad-dtype bf16", {"none", "int8"}),
+        ("", {"none", "bf16", "int8"}),
+        ("--arithmetic fp16", {"none", "fp16", "int8"}),
+    ],
+)
 def test_the_compressors_can_be_limited_and_the_baseline_stays_uncompressed(program, given, tried):
     advice = ask(program, f"{BERT} --strategy robust {given}")[1]
     assert {row["compressor"] for row in advice["candidates"]} == tried
@@ -213,7 +245,8 @@ def test_a_result_without_advice_gets_the_same_from_its_cases(program):
     # Only the command knows that the user ruled compression out.
     again["notes"].remove("To see what compression saves, add `--compressor none,int8`.")
     stored["notes"].remove(
-        "Only the named compressors were compared: without `--compressor`, the advice also tries bf16 and int8.")
+        "Only the named compressors were compared: without `--compressor`, the advice also tries bf16 and int8."
+    )
     assert again | {"job": stored["job"]} == stored | {"assumptions": ""}
     stored = ROOT / "tests/golden/old_results/d3b4bf1/result.json"
     first = program.json("diagnose", stored, "--advice", "--json")["settings"][0]

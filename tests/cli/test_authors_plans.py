@@ -41,4 +41,6 @@ def test_the_manual_gives_the_counts():
     sources = json.loads((ROOT / "tests/golden/authors_plans/sources.json").read_text())
     lines = (ROOT / "docs/validation.md").read_text().splitlines()
     for source, total in Counter(case["source"] for case in cases).items():
-        assert any(sources[source]["repository"] in line and f"{identical[source]} of {total}" in line for line in lines)
+        assert any(
+            sources[source]["repository"] in line and f"{identical[source]} of {total}" in line for line in lines
+        )

@@ -40,8 +40,12 @@ def on_three_hosts(program, tmp_path):
 
 
 def by_hand(program, folder: Path, variables: list[dict[str, str]], *arguments: object) -> list[subprocess.Popen]:
-    return [program.start("check", "--rank", rank, "--world-size", len(variables), "--rendezvous", f"file:{folder}",
-                          *arguments, **own) for rank, own in enumerate(variables)]
+    return [
+        program.start(
+            "check", "--rank", rank, "--world-size", len(variables), "--rendezvous", f"file:{folder}", *arguments, **own
+        )
+        for rank, own in enumerate(variables)
+    ]
 
 
 def test_a_single_rank_is_fine(program):
@@ -61,8 +65,12 @@ def test_problems_also_reach_stderr_when_the_report_goes_to_a_file(program, tmp_
 
 def test_local_ranks_on_one_core_are_a_problem(program):
     processor = min(os.sched_getaffinity(0))
-    done = subprocess.run(["taskset", "-c", str(processor), program.path, "check", "--ranks", "2"], capture_output=True,
-                          text=True, timeout=120)
+    done = subprocess.run(
+        ["taskset", "-c", str(processor), program.path, "check", "--ranks", "2"],
+        capture_output=True,
+        text=True,
+        timeout=120,
+    )
     assert (done.returncode, done.stderr) == (3, "")
     assert f"share 1 core ({processor}): start fewer ranks" in done.stdout
     assert done.stdout.count("Verdict: 1 thing to fix.") == 1
@@ -115,7 +123,8 @@ def test_a_run_warns_of_it_and_records_links_and_arrivals(on_three_hosts, make_c
 @pytest.mark.extended
 def test_a_calibration_has_it_in_its_verdict(on_three_hosts, tmp_path):
     least = "--largest", "4", "--collectives", "all_reduce", "--variants", "isolated"
-    code, printed = on_three_hosts("calibrate", *least,
-                                   "--budget", "10m", "--format", "json", "--out", tmp_path / "profile.json")
+    code, printed = on_three_hosts(
+        "calibrate", *least, "--budget", "10m", "--format", "json", "--out", tmp_path / "profile.json"
+    )
     record = json.loads(printed)
     assert code == 0 and len(record["neighbours"]) == 6 and "n1 sends at 0." in record["verdict"]

@@ -42,11 +42,14 @@ def test_every_cited_page_and_heading_exists() -> None:
     assert not dead, "\n".join(dead)
 
 
-@pytest.mark.parametrize(("name", "text", "dead"), [
-    ("a.cpp", "// {docs}/page.md#the-tune-call, and {docs}/gone.md.", ["gone.md"]),
-    ("a.py", "{docs}/page.md#comment https://example.com/{docs}/other.md", ["page.md#comment"]),
-    ("a.md", "# A\n[a](#a) [b](#b) [c]({docs}/page.md) [d](gone.sh) [e](https://a.org)", ["a.md#b", "gone.sh"]),
-])
+@pytest.mark.parametrize(
+    ("name", "text", "dead"),
+    [
+        ("a.cpp", "// {docs}/page.md#the-tune-call, and {docs}/gone.md.", ["gone.md"]),
+        ("a.py", "{docs}/page.md#comment https://example.com/{docs}/other.md", ["page.md#comment"]),
+        ("a.md", "# A\n[a](#a) [b](#b) [c]({docs}/page.md) [d](gone.sh) [e](https://a.org)", ["a.md#b", "gone.sh"]),
+    ],
+)
 def test_a_dead_reference_is_found(tmp_path: Path, name: str, text: str, dead: list[str]) -> None:
     (tmp_path / "docs").mkdir()
     (tmp_path / "docs" / "page.md").write_text("## The `tune` call\n\n```sh\n# comment\n```\n")

@@ -54,10 +54,19 @@ def test_ddp_and_its_hook_have_the_steps_that_simulate_gives_without_a_config(pr
     assert hook["score"]["with_slowdown"] == pytest.approx(hooked["predicted_ns"] / plain["predicted_ns"] - 1)
 
 
-@pytest.mark.parametrize(("hardware", "strategies", "outcome", "said"), [
-    (SLOW, "fsdp", "winner", "16-bit weights need mixed precision"),
-    (SLOW, "fsdp,megatron", "leading_group", "The leading group is"),
-    (("--gpu", "a100", "--gpus-per-node", 2, "--batch", 256), "optimal,priority", "hardly_matters", "hardly matters")])
+@pytest.mark.parametrize(
+    ("hardware", "strategies", "outcome", "said"),
+    [
+        (SLOW, "fsdp", "winner", "16-bit weights need mixed precision"),
+        (SLOW, "fsdp,megatron", "leading_group", "The leading group is"),
+        (
+            ("--gpu", "a100", "--gpus-per-node", 2, "--batch", 256),
+            "optimal,priority",
+            "hardly_matters",
+            "hardly matters",
+        ),
+    ],
+)
 def test_the_conclusion_claims_only_a_clear_lead(predict, hardware, strategies, outcome, said):
     text, _, (ranking,) = predict(*hardware, *RESNET, "--arithmetic", "bf16", "--strategy", strategies)
     first, *others = (row["score"] for row in ranking["rows"] if row["place"])
@@ -74,7 +83,9 @@ def test_half_weights_have_a_place_only_under_mixed_precision(predict, arithmeti
 
 
 def test_fixed_ratios_never_slow_the_cluster(predict):
-    _, result, rankings = predict("--cluster", "aws_p4d", "--ranks", 16, *RESNET, "--comm-ratio", "1,2", "--strategy", "ddp")
+    _, result, rankings = predict(
+        "--cluster", "aws_p4d", "--ranks", 16, *RESNET, "--comm-ratio", "1,2", "--strategy", "ddp"
+    )
     jobs = [case["workload"] for case in result["cases"]]
     assert [job["comm_ratio"] for job in jobs] == pytest.approx([1, 2], rel=0.01) and len(rankings) == 2
     assert not any(job.get("slowed_link") for job in jobs)
@@ -88,7 +99,10 @@ def test_each_compressor_has_its_ranking_and_extensions_are_labeled(predict):
 
 def test_a_job_that_exceeds_the_memory_is_named_and_not_scored(predict):
     _, _, (ranking,) = predict(*SLOW, *RESNET, "--batch", "8,8192", "--strategy", "single")
-    assert len(ranking["baselines"]) == len(ranking["left_out_jobs"]) == 1 and "at batch 8192 it needs" in ranking["notes"][0]
+    assert (
+        len(ranking["baselines"]) == len(ranking["left_out_jobs"]) == 1
+        and "at batch 8192 it needs" in ranking["notes"][0]
+    )
 
 
 def test_the_page_and_a_later_table_show_the_stored_ranking(program, predict, tmp_path):
@@ -105,8 +119,17 @@ def test_the_bound_is_left_out_where_it_bounds_no_row(program, tmp_path):
     config = tmp_path / "half.yaml"
     half = {"megatron": {"distributed_optimizer": True, "param_dtype": "bf16"}}
     for strategies, is_shown in (([half], False), (["ddp", half], True)):
-        config.write_text(json.dumps({"name": "half", "workloads": [{"model": "resnet18", "comm_ratio": [1, 2]}],
-                                      "strategies": strategies, "ranks": [2], "link": {"a_us": 50, "gbps": 4}}))
+        config.write_text(
+            json.dumps(
+                {
+                    "name": "half",
+                    "workloads": [{"model": "resnet18", "comm_ratio": [1, 2]}],
+                    "strategies": strategies,
+                    "ranks": [2],
+                    "link": {"a_us": 50, "gbps": 4},
+                }
+            )
+        )
         done = program.run("simulate", config, "-o", tmp_path / "out")
         assert done.returncode == 0, done.stderr
         assert ("Bound:" in done.stdout) == ("bound of fp32 all-reduces" in done.stdout) == is_shown

@@ -35,8 +35,18 @@ def predicted_ratio(case):
 
 
 def simulation(entries, **keys):
-    Path("job.yaml").write_text(json.dumps({"name": "job", "workloads": entries, "strategies": ["single"],
-                                            "clusters": ["ethernet_10g"], "ranks": [8], **keys}))
+    Path("job.yaml").write_text(
+        json.dumps(
+            {
+                "name": "job",
+                "workloads": entries,
+                "strategies": ["single"],
+                "clusters": ["ethernet_10g"],
+                "ranks": [8],
+                **keys,
+            }
+        )
+    )
     return "simulate", "job.yaml"
 
 
@@ -92,8 +102,13 @@ def test_an_older_result_is_kept_but_not_shown_as_the_new_one(program, with_rati
 
 
 def test_real_gemms_get_a_batch_that_later_runs_keep(program, make_config):
-    config = make_config(workloads=[{"file": str(ROOT / "configs/models/tiny.yaml"), "comm_ratio": 0.5}],
-                         compute={"mode": "gemm"}, strategies=["single"], iterations=FEW, link=LINK)
+    config = make_config(
+        workloads=[{"file": str(ROOT / "configs/models/tiny.yaml"), "comm_ratio": 0.5}],
+        compute={"mode": "gemm"},
+        strategies=["single"],
+        iterations=FEW,
+        link=LINK,
+    )
     done = program.run("run", config, "--launches", 2)
     assert done.returncode == 0, done.stderr
     runs = [result_of(Path("out/small", name)) for name in ("launch-1", "launch-2")]
@@ -103,8 +118,11 @@ def test_real_gemms_get_a_batch_that_later_runs_keep(program, make_config):
 
 
 def test_a_simulation_has_the_ratio_on_every_network(program):
-    entries = [{"model": "resnet50", "comm_ratio": [0.5, 2]}, {"model": "resnet50", "batch": 32},
-               {"profile": str(ROOT / "configs/profiles/demo.json"), "comm_ratio": 1}]
+    entries = [
+        {"model": "resnet50", "comm_ratio": [0.5, 2]},
+        {"model": "resnet50", "batch": 32},
+        {"profile": str(ROOT / "configs/profiles/demo.json"), "comm_ratio": 1},
+    ]
     cases = program.json(*simulation(entries, ranks=[2, 16], bandwidths_gbps=[1, 10]), "--json")["cases"]
     assert len(cases) == 16
     for case in cases:

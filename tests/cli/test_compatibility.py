@@ -43,7 +43,8 @@ def test_its_quickstart_is_understood_and_measured_as_then(program: Any, tmp_pat
         later = {key: now["workload"][key] for key in ("times_from", "comm_ratio")}
         assert now["workload"] == scaled(then["workload"], factor) | later
         assert new["profiles"][now["profile"]]["tensors"] == [
-            scaled(tensor, factor) for tensor in OLD["profiles"][then["profile"]]["tensors"]]
+            scaled(tensor, factor) for tensor in OLD["profiles"][then["profile"]]["tensors"]
+        ]
         if then["strategy"] in ("wfbp", "single", "ddp"):  # The other plans depend on what was calibrated.
             assert now["plan"] == then["plan"]
 
@@ -57,12 +58,21 @@ def test_its_profile_gives_the_same_plan_and_prediction(program: Any, tmp_path: 
     assert plan["iteration_ns"] == pytest.approx(case["predicted_ns"], rel=1e-12)
 
 
-@pytest.mark.parametrize("release", [GOLDEN, RESULTS / "b025aeb5", RESULTS / "ea9cab31/launch-1"],
-                         ids=lambda release: release.relative_to(RESULTS).parts[0])
+@pytest.mark.parametrize(
+    "release",
+    [GOLDEN, RESULTS / "b025aeb5", RESULTS / "ea9cab31/launch-1"],
+    ids=lambda release: release.relative_to(RESULTS).parts[0],
+)
 def test_its_result_becomes_a_report_with_every_case(tmp_path: Path, release: Path) -> None:
     page = tmp_path / "report.html"
-    done = subprocess.run([sys.executable, "-m", "mergewise_report", "html", release / "result.json", "-o", page],
-                          cwd=ROOT / "reports", capture_output=True, text=True, timeout=300, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "mergewise_report", "html", release / "result.json", "-o", page],
+        cwd=ROOT / "reports",
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     text = page.read_text().replace(",", "")
     for case in result_of(release)["cases"]:

@@ -18,17 +18,23 @@ def models(make_config: Any, count: int, backward_ms: float) -> list[dict[str, s
 
 
 def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(workloads=models(make_config, 2, 2), strategies=["ddp", "wfbp", "mg_wfbp"], search="model",
-                         compressors=["none", {"topk": {"density": 0.01}}], link={"a_us": 100, "gbps": 0.2},
-                         strategies_by_compressor={"TopK": ["ddp", "omgs", "mergecomp"]})
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        workloads=models(make_config, 2, 2),
+        strategies=["ddp", "wfbp", "mg_wfbp"],
+        search="model",
+        compressors=["none", {"topk": {"density": 0.01}}],
+        link={"a_us": 100, "gbps": 0.2},
+        strategies_by_compressor={"TopK": ["ddp", "omgs", "mergecomp"]},
+    )
     done = program.run("run", config, "--out", tmp_path)
     assert done.returncode == 0, done.stderr
     result = result_of(tmp_path)
     cases, page = result["cases"], page_of(tmp_path / "result.json")
     assert [case["strategy"] for case in cases] == ["ddp", "wfbp", "mg_wfbp", "ddp", "omgs", "mergecomp"] * 2
     assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
-    between = done.stdout[done.stdout.index("Hosts:"):done.stdout.index("Result:")]
+    between = done.stdout[done.stdout.index("Hosts:") : done.stdout.index("Result:")]
     assert len(re.findall(r"\n +net0 +net1\n", between)) == between.count("score [95 %]") == 2
     assert "against DDP's default with topk density=0.01, in percent" in page and page.count("MergeComp") == 1
     dense, compressed = result["conclusion"]
@@ -43,10 +49,16 @@ def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
 
 
 def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_words(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(tensors=[(40000, 40)] * 3, strategies=["ddp", "optimal", "robust"],
-                         compressors=["none", "topk"], strategies_by_compressor={"topk": ["ddp"]},
-                         link={"a_us": 100, "gbps": 0.008}, iterations={"block": 1, "max": 10})
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        tensors=[(40000, 40)] * 3,
+        strategies=["ddp", "optimal", "robust"],
+        compressors=["none", "topk"],
+        strategies_by_compressor={"topk": ["ddp"]},
+        link={"a_us": 100, "gbps": 0.008},
+        iterations={"block": 1, "max": 10},
+    )
     done = program.run("run", config, "--out", tmp_path)
     text, page, result = done.stdout, page_of(tmp_path / "result.json"), result_of(tmp_path)
     conditions = "Compute: simulated (the layers only wait). Link: emulated"
@@ -55,8 +67,13 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
     assert text.count("step [95 %]") == 1 and "against default" not in text and "samples/s" not in text + page
     name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
     assert f"`{name}` is at -{gain}" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
-    parts = (conditions, f"Without compression, {name} ties for first place", f"−{gain} step time", "Ranking:",
-             f"{gain} of the step")
+    parts = (
+        conditions,
+        f"Without compression, {name} ties for first place",
+        f"−{gain} step time",
+        "Ranking:",
+        f"{gain} of the step",
+    )
     assert list(map(page.index, parts)) == sorted(map(page.index, parts))
     phases = [line.partition(", at most")[0] for line in done.stderr.splitlines()]
     assert len(phases) == len(set(phases)) and "optimal" not in done.stderr
@@ -70,9 +87,13 @@ def test_one_rank_behind_an_emulated_link_is_not_ranked(program: Any, make_confi
 
 
 def test_real_gemms_are_planned_with_costs_beside_compute_and_share_their_rounds(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(workloads=[{"file": str(Path(__file__).parents[2] / "configs/models/tiny.yaml")}],
-                         compute={"mode": "gemm"}, iterations={"block": 2, "max": 30, "target": 0.1})
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        workloads=[{"file": str(Path(__file__).parents[2] / "configs/models/tiny.yaml")}],
+        compute={"mode": "gemm"},
+        iterations={"block": 2, "max": 30, "target": 0.1},
+    )
     done = program.run("run", config, "--out", tmp_path)
     assert "Compute: real GEMMs. Link: real, within one host." in done.stdout, done.stderr
     result = result_of(tmp_path)
@@ -81,10 +102,17 @@ def test_real_gemms_are_planned_with_costs_beside_compute_and_share_their_rounds
     assert len({len(case["rounds"]) for case in result["cases"]}) == 1
 
 
-@pytest.mark.parametrize(("pairs", "said"), [
-    ({"int8": ["ddp"]}, "'int8' is not in `compressors`"), ({"tpok": ["ddp"]}, "did you mean 'topk'"),
-    ({"topk": []}, "the list is empty"), ({"topk": ["bytescheduler"]}, "cannot be replayed"),
-    (["ddp"], "expected a map"), ({"topk": ["ddp"], "TOPK": ["omgs"]}, "twice")])
+@pytest.mark.parametrize(
+    ("pairs", "said"),
+    [
+        ({"int8": ["ddp"]}, "'int8' is not in `compressors`"),
+        ({"tpok": ["ddp"]}, "did you mean 'topk'"),
+        ({"topk": []}, "the list is empty"),
+        ({"topk": ["bytescheduler"]}, "cannot be replayed"),
+        (["ddp"], "expected a map"),
+        ({"topk": ["ddp"], "TOPK": ["omgs"]}, "twice"),
+    ],
+)
 def test_a_wrong_pair_is_named(program: Any, make_config: Any, pairs: object, said: str) -> None:
     done = program.run("run", make_config(compressors=["topk"], strategies_by_compressor=pairs), "--dry-run")
     assert done.returncode == 2 and said in done.stderr
@@ -97,9 +125,11 @@ def test_the_stored_config_is_valid_after_another_compressor_was_chosen(program:
 
 
 def test_a_small_budget_finishes_the_first_models_and_each_resume_more(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(workloads=models(make_config, 30, 100), strategies=["single"], ranks=[1],
-                         iterations={"block": 1, "max": 5})
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        workloads=models(make_config, 30, 100), strategies=["single"], ranks=[1], iterations={"block": 1, "max": 5}
+    )
     dry = program.json("run", config, "--dry-run", "--format", "json", "--budget", "4s")
     assert (dry["fitting_cases"], dry["cases"]) == (2, 30)
     starved = program.run("run", config, "--out", tmp_path, "--budget", "150ms")
@@ -115,9 +145,15 @@ def test_a_small_budget_finishes_the_first_models_and_each_resume_more(
 
 
 def test_a_compressor_that_the_budget_leaves_out_keeps_the_advice_open(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(tensors=[(4000, 100)], strategies=["ddp"], compressors=["none", "int8"], budget="8s",
-                         strategies_by_compressor={"int8": [{"ddp": {"cap_bytes": 10**6 + i}} for i in range(20)]})
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        tensors=[(4000, 100)],
+        strategies=["ddp"],
+        compressors=["none", "int8"],
+        budget="8s",
+        strategies_by_compressor={"int8": [{"ddp": {"cap_bytes": 10**6 + i}} for i in range(20)]},
+    )
     assert program.run("run", config, "--out", tmp_path).returncode == 3
     result = result_of(tmp_path)
     assert [case["status"] for case in result["cases"]] == ["ok"] + ["partial"] * 20

@@ -15,9 +15,19 @@ def profile(tmp_path):
 
     def write(tensor=lambda index: {}, **keys):
         tensors = [{"name": f"t{i}", "bytes": MIB, "backward_ns": 1e6, **tensor(i)} for i in range(6)]
-        (tmp_path / "p.json").write_text(json.dumps({
-            "schema": "mergewise/profile/1", "name": "six", "forward_ns": 1e6, "ranks": 2, "tensors": tensors,
-            "all_reduce": {"model": "linear", "a_ns": 1e6, "b_ns_per_byte": 1.5}, **keys}))
+        (tmp_path / "p.json").write_text(
+            json.dumps(
+                {
+                    "schema": "mergewise/profile/1",
+                    "name": "six",
+                    "forward_ns": 1e6,
+                    "ranks": 2,
+                    "tensors": tensors,
+                    "all_reduce": {"model": "linear", "a_ns": 1e6, "b_ns_per_byte": 1.5},
+                    **keys,
+                }
+            )
+        )
         return tmp_path / "p.json"
 
     return write
@@ -41,9 +51,17 @@ def test_the_exported_list_gives_ddp_the_plan(program, profile, flags):
 @pytest.mark.parametrize("caps", [[1, 2], ["1MiB", "2048 KiB"], "1, 2"])
 def test_profiles_and_configs_take_the_list(program, profile, tmp_path, caps):
     assert plan(program, profile(options={"caps": caps}), "ddp")["groups"] == [1, 3, 5, 6]
-    (tmp_path / "s.yaml").write_text(json.dumps({
-        "name": "s", "workloads": [{"profile": str(profile())}], "strategies": [{"ddp": {"caps": caps}}],
-        "clusters": ["ethernet_10g"], "ranks": [2]}))
+    (tmp_path / "s.yaml").write_text(
+        json.dumps(
+            {
+                "name": "s",
+                "workloads": [{"profile": str(profile())}],
+                "strategies": [{"ddp": {"caps": caps}}],
+                "clusters": ["ethernet_10g"],
+                "ranks": [2],
+            }
+        )
+    )
     assert program.run("simulate", tmp_path / "s.yaml", "--out", tmp_path / "out").returncode == 0
     case = json.loads((tmp_path / "out/result.json").read_text())["cases"][0]
     assert case["plan"]["groups"] == [1, 3, 5, 6] and case["options"]["caps"] == "1,2"
@@ -58,9 +76,17 @@ def test_a_list_in_bytes_gets_a_note_and_a_wrong_one_a_refusal(program, profile)
 
 def test_a_config_may_set_written_out_caps_beside_the_defaults(program, profile, tmp_path):
     strategies = ["ddp", {"ddp": {"cap_bytes": 25 * MIB}}, {"ddp": {"first_cap_bytes": MIB}}]
-    (tmp_path / "s.yaml").write_text(json.dumps({
-        "name": "s", "workloads": [{"profile": str(profile())}], "strategies": strategies,
-        "clusters": ["ethernet_10g"], "ranks": [2]}))
+    (tmp_path / "s.yaml").write_text(
+        json.dumps(
+            {
+                "name": "s",
+                "workloads": [{"profile": str(profile())}],
+                "strategies": strategies,
+                "clusters": ["ethernet_10g"],
+                "ranks": [2],
+            }
+        )
+    )
     assert program.run("simulate", tmp_path / "s.yaml", "--out", tmp_path / "out").returncode == 0
     cases = json.loads((tmp_path / "out/result.json").read_text())["cases"]
     assert [case["plan"]["groups"] for case in cases] == [[1, 6], [6], [1, 6]]
@@ -88,8 +114,9 @@ def test_buckets_never_mix_types_and_only_plan_takes_several(program, profile, t
         groups = plan(program, file, strategy, "--export", "ddp")["groups"]
         assert sorted(name for group in groups for name in group) == [f"t{i}" for i in range(6)]
         assert all(len({int(name[1]) % 2 for name in group}) == 1 for group in groups)
-    (tmp_path / "r.yaml").write_text(json.dumps(
-        {"name": "r", "workloads": [{"profile": str(file)}], "strategies": ["ddp"], "ranks": [2]}))
+    (tmp_path / "r.yaml").write_text(
+        json.dumps({"name": "r", "workloads": [{"profile": str(file)}], "strategies": ["ddp"], "ranks": [2]})
+    )
     done = program.run("run", tmp_path / "r.yaml", "--out", tmp_path / "out")
     assert done.returncode == 2 and "tensor 't1' is bf16" in done.stderr
 
@@ -103,8 +130,9 @@ def test_a_plan_that_ddp_cannot_follow_is_refused(program, profile):
 @pytest.mark.parametrize("compressor", ["topk,density=0.01", "fp16"])
 def test_a_compressed_plan_is_exported_with_its_compressor(program, profile, compressor, flags):
     costs = {step: {"model": "linear", "a_ns": 2e5, "b_ns_per_byte": 0.1} for step in ("compress", "decompress")}
-    file = profile(all_gather={"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 40},
-                   compressors={"topk": costs, "fp16": costs})
+    file = profile(
+        all_gather={"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 40}, compressors={"topk": costs, "fp16": costs}
+    )
     for strategy in ("optimal", "omgs", "mergecomp"):
         planned = plan(program, file, strategy, "--compressor", compressor)
         exported = plan(program, file, strategy, "--compressor", compressor, "--export", "ddp", *flags)

@@ -30,8 +30,12 @@ def test_every_choice_of_buckets_is_sent_as_given_and_no_layer_precedes_the_norm
     plans = [plan_with_norm([1, 2, 3], deferred) for deferred in choices]
     for index, plan in enumerate(plans):
         Path(f"{index}.json").write_text(json.dumps(plan))
-    config = make_config(strategies=[{"plan": f"{index}.json"} for index in range(6)], iterations=FEW, buffers=buffers,
-                         link={"a_us": 2000, "gbps": 10})
+    config = make_config(
+        strategies=[{"plan": f"{index}.json"} for index in range(6)],
+        iterations=FEW,
+        buffers=buffers,
+        link={"a_us": 2000, "gbps": 10},
+    )
     done = program.run("run", config, *printing(plans[6]))
     assert done.returncode == 0 and "which can clip by the global norm" in " ".join(done.stdout.split()), done.stderr
     for result in (result_of(Path("out/small")), program.json("run", "out/small", "--json")):
@@ -50,8 +54,11 @@ def test_every_choice_of_buckets_is_sent_as_given_and_no_layer_precedes_the_norm
 def test_a_saved_plan_is_read_back_and_no_framework_gets_it(program):
     plan = program.json("plan", *JOB, "--strategy", "deferred_gather", "--json", "-o", "plan.json")
     assert plan["needs"] == "other_runtime" and plan["iteration_ns"] < 0.95 * plan["optimal_iteration_ns"]
-    for flags in (("--strategy", "plan", "--option", "file=plan.json"), ("--strategy-command", "mine=cat plan.json"),
-                  ("--strategy", "deferred_gather")):
+    for flags in (
+        ("--strategy", "plan", "--option", "file=plan.json"),
+        ("--strategy-command", "mine=cat plan.json"),
+        ("--strategy", "deferred_gather"),
+    ):
         again = program.json("plan", *JOB, *flags, "--json")
         assert (again["sends"], again["iteration_ns"]) == (plan["sends"], plan["iteration_ns"])
         for refused in (("--export", "ddp"), ("--export", "horovod"), ("--compressor", "fp16")):
@@ -60,11 +67,15 @@ def test_a_saved_plan_is_read_back_and_no_framework_gets_it(program):
     assert "the norm" in table and "rules out clipping" not in " ".join(table.split())
 
 
-@pytest.mark.parametrize(("edit", "why"), [
-    (lambda sends: sends[:-1], "there are 4 sends, expected 5"),
-    (lambda sends: [*sends[:3], sends[4], sends[3]], "expected the all_gather of tensors [80, 161)"),
-    (lambda sends: [sends[2], *sends[:2], *sends[3:]], "expected the reduce_scatter of tensors [0, 80)"),
-    (lambda sends: [send | {"collective": "all_reduce"} for send in sends[:3]], "a norm but no reduce_scatter")])
+@pytest.mark.parametrize(
+    ("edit", "why"),
+    [
+        (lambda sends: sends[:-1], "there are 4 sends, expected 5"),
+        (lambda sends: [*sends[:3], sends[4], sends[3]], "expected the all_gather of tensors [80, 161)"),
+        (lambda sends: [sends[2], *sends[:2], *sends[3:]], "expected the reduce_scatter of tensors [0, 80)"),
+        (lambda sends: [send | {"collective": "all_reduce"} for send in sends[:3]], "a norm but no reduce_scatter"),
+    ],
+)
 def test_an_edited_plan_is_refused_with_its_place(program, edit, why):
     plan = plan_with_norm([80, 161], [0, 1])
     Path("plan.json").write_text(json.dumps(plan | {"sends": edit(plan["sends"])}))
@@ -73,8 +84,10 @@ def test_an_edited_plan_is_refused_with_its_place(program, edit, why):
 
 
 def test_a_command_of_that_name_replaces_the_strategy(program, make_config):
-    for command, ends in ((("simulate", *JOB), [161]),
-                          (("run", make_config(strategies=["ddp", "deferred_gather"], iterations=FEW)), [3])):
+    for command, ends in (
+        (("simulate", *JOB), [161]),
+        (("run", make_config(strategies=["ddp", "deferred_gather"], iterations=FEW)), [3]),
+    ):
         cases = program.json(*command, *printing({"groups": ends}, "deferred_gather"), "--json")["cases"]
         (own,) = (case for case in cases if case["strategy"] == "deferred_gather")
         assert own["plan"]["groups"] == ends and "needs" not in own
@@ -98,8 +111,13 @@ def test_real_gemms_follow_it(program, make_config):
     model = ROOT / "configs/models/tiny.yaml"
     count = len(program.json("plan", "--model", model, *JOB[4:], "--json")["tensors"])
     Path("plan.json").write_text(json.dumps(plan_with_norm([1, 2, count], [0, 1])))
-    config = make_config(workloads=[{"file": str(model)}], compute={"mode": "gemm"}, strategies=[{"plan": "plan.json"}],
-                         iterations=FEW, accumulation=2)
+    config = make_config(
+        workloads=[{"file": str(model)}],
+        compute={"mode": "gemm"},
+        strategies=[{"plan": "plan.json"}],
+        iterations=FEW,
+        accumulation=2,
+    )
     assert program.json("run", config, "--json")["cases"][0]["verified"]
 
 
@@ -109,13 +127,17 @@ def test_it_is_predicted_near_priority(program):
     for model in ("resnet50", "inception_v3", "densenet121", "bert_base"):
         program.run("plan", *JOB[2:], "--model", model, "--strategy-command", "save=cat >full.json")
         full = json.loads(Path("full.json").read_text())
-        costs = {name: {"model": "linear", "a_ns": 5e5, "b_ns_per_byte": per_byte}
-                 for name, per_byte in (("all_reduce", 2), ("reduce_scatter", 1), ("all_gather", 2))}
-        Path(f"{model}.json").write_text(json.dumps(
-            {key: full[key] for key in ("schema", "name", "forward_ns", "tensors")} | costs | {"ranks": 2}))
+        costs = {
+            name: {"model": "linear", "a_ns": 5e5, "b_ns_per_byte": per_byte}
+            for name, per_byte in (("all_reduce", 2), ("reduce_scatter", 1), ("all_gather", 2))
+        }
+        Path(f"{model}.json").write_text(
+            json.dumps({key: full[key] for key in ("schema", "name", "forward_ns", "tensors")} | costs | {"ranks": 2})
+        )
         workloads.append({"profile": f"{model}.json", "comm_ratio": [0.5, 0.75, 1, 1.25, 1.5, 2, 2.5, 3]})
-    Path("job.yaml").write_text(json.dumps(
-        {"name": "job", "strategies": ["priority", "deferred_gather"], "workloads": workloads}))
+    Path("job.yaml").write_text(
+        json.dumps({"name": "job", "strategies": ["priority", "deferred_gather"], "workloads": workloads})
+    )
     steps = [case["predicted_ns"] for case in program.json("simulate", "job.yaml", "--json")["cases"]]
     ratios = [gathers / ordered for ordered, gathers in zip(steps[::2], steps[1::2], strict=True)]
     print(f"mean {geometric_mean(ratios):.4f}, from {min(ratios):.4f} to {max(ratios):.4f}")

@@ -78,39 +78,53 @@ def test_the_advice_is_that_of_a_framework_without_the_call(program, job):
     assert plan_named_in(text)["strategy"] == "deferred_gather" and "the best lossless setting is" in text
 
 
-@pytest.mark.parametrize(("flags", "reason"), [
-    (SLOW_JOB.replace("gbps 3", "gbps 8") + " --arithmetic fp16", "loss scaling"),
-    (f"{SLOW_JOB} --option find_unused_parameters=true", "declines `find_unused_parameters`"),
-    ("--model bert_base --batch 32 --gpu v100 --nodes 2 --network-gbps 10", "could cost the host"),
-    ("--model vgg16 --batch 16 --gpu v100 --gpu-memory 5GiB --nodes 2 --network-gbps 25", "too much memory")])
+@pytest.mark.parametrize(
+    ("flags", "reason"),
+    [
+        (SLOW_JOB.replace("gbps 3", "gbps 8") + " --arithmetic fp16", "loss scaling"),
+        (f"{SLOW_JOB} --option find_unused_parameters=true", "declines `find_unused_parameters`"),
+        ("--model bert_base --batch 32 --gpu v100 --nodes 2 --network-gbps 10", "could cost the host"),
+        ("--model vgg16 --batch 16 --gpu v100 --gpu-memory 5GiB --nodes 2 --network-gbps 25", "too much memory"),
+    ],
+)
 def test_a_job_that_cannot_use_the_call_is_told_why(program, flags, reason):
     text, setting = ask(program, flags)
     assert not offers(setting) and reason in text and not list(Path("out").glob("plan-*"))
 
 
-@pytest.mark.parametrize("flags", [
-    JOB.replace("gbps 4.5", "gbps 100"), f"{JOB} --strategy fsdp", f"{JOB} --strategy wfbp"])
+@pytest.mark.parametrize(
+    "flags", [JOB.replace("gbps 4.5", "gbps 100"), f"{JOB} --strategy fsdp", f"{JOB} --strategy wfbp"]
+)
 def test_it_is_only_for_a_job_under_ddp_that_gains(program, flags):
     assert not offers(ask(program, flags)[1])
 
 
-@pytest.mark.parametrize(("framework", "is_shown"), [
-    ("accelerate", True), ("lightning", False), ("trainer", False), ("trainer --option find_unused_parameters=false", False)])
+@pytest.mark.parametrize(
+    ("framework", "is_shown"),
+    [
+        ("accelerate", True),
+        ("lightning", False),
+        ("trainer", False),
+        ("trainer --option find_unused_parameters=false", False),
+    ],
+)
 def test_a_framework_with_a_collective_between_its_steps_gets_no_word_of_it(program, framework, is_shown):
     assert ("defer_updates" in ask(program, f"{JOB} --compressor none --framework {framework}")[0]) == is_shown
 
 
 def test_a_large_sweep_stores_no_plans(program):
-    text, setting = ask(program, f"{JOB} --strategy ddp --compressor none --network-latency-us "
-                        + ",".join(map(str, range(10, 35))))
+    text, setting = ask(
+        program, f"{JOB} --strategy ddp --compressor none --network-latency-us " + ",".join(map(str, range(10, 35)))
+    )
     assert "plan" not in offers(setting)
     assert "mergewise plan --strategy deferred_gather -o plan.json" in text
 
 
 def write_model(scale=1):
     tensors = [{"name": f"t{index}", "bytes": int(250_000 * scale), "backward_ms": 10 * scale} for index in range(8)]
-    Path("model.json").write_text(json.dumps(
-        {"schema": "mergewise/model/1", "name": "own", "forward_ms": 80 * scale, "tensors": tensors}))
+    Path("model.json").write_text(
+        json.dumps({"schema": "mergewise/model/1", "name": "own", "forward_ms": 80 * scale, "tensors": tensors})
+    )
     return "--model model.json --link 100,0.1"
 
 
@@ -121,8 +135,10 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
     assert not offers(setting)["predicted"] and not setting["code"]
     assert "DDP follows `deferred_gather` only with `defer_updates`" in text
     assert "No other buckets for DDP were compared" in text
-    assert plan_named_in(text).items() <= json.loads(
-        printed(program, "plan out/result.json --strategy deferred_gather --format json")).items()
+    assert (
+        plan_named_in(text).items()
+        <= json.loads(printed(program, "plan out/result.json --strategy deferred_gather --format json")).items()
+    )
     assert not offers(ask(program, f"{job} --strategy ddp,optimal", "run")[1])
 
 

@@ -12,12 +12,16 @@ from processes import ROOT
 TINY = ROOT / "configs/models/tiny.yaml"
 
 
-@pytest.mark.parametrize("command", [
-    ["run", "small.yaml"],
-    ["calibrate", "--largest", 4, "--collectives", "all_reduce", "--variants", "isolated"],
-    ["check"],
-    ["recommend", "--file", "small.model.yaml", "--budget", "5s"],
-], ids=lambda command: command[0])
+@pytest.mark.parametrize(
+    "command",
+    [
+        ["run", "small.yaml"],
+        ["calibrate", "--largest", 4, "--collectives", "all_reduce", "--variants", "isolated"],
+        ["check"],
+        ["recommend", "--file", "small.model.yaml", "--budget", "5s"],
+    ],
+    ids=lambda command: command[0],
+)
 def test_the_first_line_names_the_cpu_and_gloo(program, make_config, tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
     make_config(strategies=["single"], ranks="all")
@@ -26,8 +30,9 @@ def test_the_first_line_names_the_cpu_and_gloo(program, make_config, tmp_path, m
     assert "--device cuda measures" not in done.stderr
 
 
-@pytest.mark.parametrize(("arguments", "said"), [
-    ([], "no GPU can be used"), (["--link", "50,10"], "--link does not go")])
+@pytest.mark.parametrize(
+    ("arguments", "said"), [([], "no GPU can be used"), (["--link", "50,10"], "--link does not go")]
+)
 def test_recommend_rejects_cuda_before_it_starts_ranks(program, tmp_path, arguments, said):
     done = program.run("recommend", "--file", TINY, "--device", "cuda", "--out", tmp_path / "out", *arguments)
     assert done.returncode == 2 and done.stderr.count(said) == 1

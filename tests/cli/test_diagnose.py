@@ -60,15 +60,19 @@ def test_a_delayed_rank_is_named(diagnose: Diagnose, late: int, broadcast: bool,
     assert len({lane["buckets"][-1]["end_ns"] // 10_000 for lane in found["timeline"]["ranks"]}) == 1
 
 
-@pytest.mark.parametrize("delays", [{2: [500]}, {2: [0, 0, 40_000, 0]}, {0: [5000], 1: [5000], 3: [5000]}],
-                         ids=["under 2 %", "once", "all but one"])
+@pytest.mark.parametrize(
+    "delays",
+    [{2: [500]}, {2: [0, 0, 40_000, 0]}, {0: [5000], 1: [5000], 3: [5000]}],
+    ids=["under 2 %", "once", "all but one"],
+)
 def test_no_rank_is_blamed_without_reason(diagnose: Diagnose, delays: dict[int, list[float]]) -> None:
     assert diagnose(replace(FAST_LINK, delays=delays).traces())["late_rank"] is None
 
 
 def test_ranks_that_are_late_in_turn_are_no_cost_of_the_buckets(diagnose: Diagnose) -> None:
-    found = diagnose(replace(FAST_LINK, delays={rank: [5000.0 * (step == rank) for step in range(4)]
-                                                for rank in range(4)}).traces())
+    found = diagnose(
+        replace(FAST_LINK, delays={rank: [5000.0 * (step == rank) for step in range(4)] for rank in range(4)}).traces()
+    )
     assert (found["late_rank"], causes(found)[0]) == (None, "late_rank")
     assert found["cost_ns"] < 0.2e6
 
@@ -196,7 +200,7 @@ def test_missing_kernels_are_no_idle_host(diagnose: Diagnose) -> None:
         launches = {event["args"]["correlation"]: event for event in events([trace], "cudaLaunch")}
         for first in range(0, len(kernels), 81):
             launches[kernels[first + 39]["args"]["correlation"]]["ts"] = kernels[first]["ts"]
-            for kernel in kernels[first + 1:first + 39]:
+            for kernel in kernels[first + 1 : first + 39]:
                 kernel["cat"] = "lost"
     found = diagnose(traces)
     assert (doubts(found), causes(found)) == (["kernels_missing"], ["buckets"])
@@ -246,10 +250,15 @@ def test_clocks_far_apart_are_marked_unless_they_are_one_host(diagnose: Diagnose
     assert "different runs" in diagnose.refusal([{**trace, "host_name": "node"} for trace in traces])
 
 
-@pytest.mark.parametrize(("unwanted", "reason"), [
-    (lambda event: "ccl" in event["name"] or "c10d" in event["name"], "has no collectives"),
-    (lambda event: event["cat"] == "kernel", "none of its kernels"),
-    (lambda event: event["name"] == GRADIENT, "no gradient events"), (lambda event: True, "has no collectives")])
+@pytest.mark.parametrize(
+    ("unwanted", "reason"),
+    [
+        (lambda event: "ccl" in event["name"] or "c10d" in event["name"], "has no collectives"),
+        (lambda event: event["cat"] == "kernel", "none of its kernels"),
+        (lambda event: event["name"] == GRADIENT, "no gradient events"),
+        (lambda event: True, "has no collectives"),
+    ],
+)
 def test_what_a_trace_lacks_is_named_with_how_to_record(diagnose: Diagnose, unwanted: Any, reason: str) -> None:
     refusal = diagnose.refusal(without(Run().traces(), unwanted))
     assert reason in refusal
@@ -278,10 +287,17 @@ def test_directories_gzip_and_merged_files_give_the_same(diagnose: Diagnose, tmp
 
 
 @pytest.mark.sanitized
-@pytest.mark.parametrize(("damage", "reason"), [
-    (lambda text: text[:len(text) // 2], "cut off"), (lambda text: gzip.compress(text)[:-200], "cut off"),
-    (lambda text: b"", "is empty"), (lambda text: b"SQLite format 3\0", "no valid JSON"),
-    (lambda text: b'{"lr": 0.1}', "traceEvents"), (lambda text: b'[{"name": "NEGOTIATE_ALLREDUCE"},', "Horovod")])
+@pytest.mark.parametrize(
+    ("damage", "reason"),
+    [
+        (lambda text: text[: len(text) // 2], "cut off"),
+        (lambda text: gzip.compress(text)[:-200], "cut off"),
+        (lambda text: b"", "is empty"),
+        (lambda text: b"SQLite format 3\0", "no valid JSON"),
+        (lambda text: b'{"lr": 0.1}', "traceEvents"),
+        (lambda text: b'[{"name": "NEGOTIATE_ALLREDUCE"},', "Horovod"),
+    ],
+)
 def test_damaged_and_foreign_files_are_rejected(diagnose: Diagnose, tmp_path: Path, damage: Any, reason: str) -> None:
     files = write(Run(ranks=2).traces(), tmp_path / "damaged")
     files[1].write_bytes(damage(files[1].read_bytes()))
@@ -295,9 +311,16 @@ def test_find_unused_parameters_adds_no_bucket_and_gets_no_list(diagnose: Diagno
     for trace in traces:
         for node in events([trace], NODE + GRADIENT)[39::40]:
             at = {"ts": node["ts"] + 1.1, "dur": 0.05}
-            trace["traceEvents"] += [{**node, **at, "name": "c10d::allreduce_"},
-                                     {**node, **at, "name": "gloo:all_reduce", "tid": 22,
-                                      "args": {"Input Dims": [[40]], "Input type": ["int"]}}]
+            trace["traceEvents"] += [
+                {**node, **at, "name": "c10d::allreduce_"},
+                {
+                    **node,
+                    **at,
+                    "name": "gloo:all_reduce",
+                    "tid": 22,
+                    "args": {"Input Dims": [[40]], "Input type": ["int"]},
+                },
+            ]
     found = diagnose(traces)
     assert (len(found["buckets"]), doubts(found), found["bucket_cap_mb_list"]) == (3, ["find_unused_parameters"], None)
 

@@ -11,10 +11,23 @@ from needs import reference_or_skip
 pytestmark = pytest.mark.extended
 
 # Our keys, and those of expected.json without their unit.
-OF_RANK = {"step": "step", "tail": "tail", "cost": "gain_if_free", "busy": "gradient_comm_busy", "exposed": "uncovered",
-           "idle": "device_idle", "missing_kernels": "unexplained_gaps", "other_busy": "other_comm"}
-OF_FILE = {"span": "span", "compute": "compute", "busy": "comm_busy", "exposed": "uncovered",
-           "exposed_with_memsets_as_compute": "uncovered_memset_as_compute"}
+OF_RANK = {
+    "step": "step",
+    "tail": "tail",
+    "cost": "gain_if_free",
+    "busy": "gradient_comm_busy",
+    "exposed": "uncovered",
+    "idle": "device_idle",
+    "missing_kernels": "unexplained_gaps",
+    "other_busy": "other_comm",
+}
+OF_FILE = {
+    "span": "span",
+    "compute": "compute",
+    "busy": "comm_busy",
+    "exposed": "uncovered",
+    "exposed_with_memsets_as_compute": "uncovered_memset_as_compute",
+}
 
 # The causes in their order, and what is unsure.
 VERDICTS = {
@@ -23,8 +36,10 @@ VERDICTS = {
     "resnet50_2xa100": (["idle_device", "buckets"], ["missing_ranks", "mostly_waiting"]),
     "recsys_8xa100": (["idle_device", "other_collectives", "buckets"], ["missing_ranks", "mostly_waiting"]),
     "recsys_2xv100": (["other_collectives", "idle_device", "buckets"], ["missing_ranks", "compiled"]),
-    "recsys_16xa100": (["buckets", "other_collectives"],
-                       ["missing_ranks", "kernels_missing", "latency_unknown", "tensors_do_not_add_up"]),
+    "recsys_16xa100": (
+        ["buckets", "other_collectives"],
+        ["missing_ranks", "kernels_missing", "latency_unknown", "tensors_do_not_add_up"],
+    ),
     "per_tensor_2xv100": (["idle_device", "collectives"], ["missing_ranks"]),
 }
 
@@ -71,9 +86,14 @@ def test_figures_and_verdicts(program: Any, tmp_path: Path, name: str) -> None:
         assert 100 * ours["overlap_by_hta_rules"] == pytest.approx(peer["overlap_pct"], abs=0.0051)
 
 
-@pytest.mark.parametrize(("paths", "reason"), [
-    (["resnet18_no_comm"], "has no collectives"), (["sampled_128"], "no gradient events"),
-    (["resnet50_2xa100", "recsys_2xv100"], "different runs")])
+@pytest.mark.parametrize(
+    ("paths", "reason"),
+    [
+        (["resnet18_no_comm"], "has no collectives"),
+        (["sampled_128"], "no gradient events"),
+        (["resnet50_2xa100", "recsys_2xv100"], "different runs"),
+    ],
+)
 def test_refusals(program: Any, tmp_path: Path, paths: list[str], reason: str) -> None:
     done = program.run("diagnose", *(traces() / path for path in paths), "--out", tmp_path)
     assert done.returncode == 2

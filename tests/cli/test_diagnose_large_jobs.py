@@ -20,8 +20,13 @@ def diagnose(program: Any, tmp_path: Path) -> Diagnose:
     return Diagnose(program, tmp_path)
 
 
-def recorded(mesh: Mesh, layer: Duration = 2000, per_mib: float = 2, steps: int = 4,
-             before: Callable[[Job], None] = lambda _: None) -> Traces:
+def recorded(
+    mesh: Mesh,
+    layer: Duration = 2000,
+    per_mib: float = 2,
+    steps: int = 4,
+    before: Callable[[Job], None] = lambda _: None,
+) -> Traces:
     job = Job(mesh.ranks, per_mib, per_host=4)
     for number in range(steps):
         with job.step(number):
@@ -47,15 +52,24 @@ def test_a_slow_gpu_is_named_without_its_neighbors(diagnose: Diagnose, mesh: Mes
 
 def test_each_process_group_has_its_kind_and_its_exposed_time(diagnose: Diagnose) -> None:
     found = diagnose(recorded(Mesh(1, 2, 2, 2), slow(0), per_mib=20))
-    assert {(traffic["collective"], traffic["parallelism"], traffic["group"]): traffic["exposed_ns"] / 1e3
-            for traffic in found["traffic"][:4]} == pytest.approx({
-        ("all_reduce", "tensor", "[0, 1]"): 8 * 70, ("all_gather", "shards", "[0, 2]"): 2 * 270,
-        ("reduce_scatter", "shards", "[0, 2]"): 510, ("all_reduce", "replicas", "[0, 4]"): 270}, rel=0.03)
+    assert {
+        (traffic["collective"], traffic["parallelism"], traffic["group"]): traffic["exposed_ns"] / 1e3
+        for traffic in found["traffic"][:4]
+    } == pytest.approx(
+        {
+            ("all_reduce", "tensor", "[0, 1]"): 8 * 70,
+            ("all_gather", "shards", "[0, 2]"): 2 * 270,
+            ("reduce_scatter", "shards", "[0, 2]"): 510,
+            ("all_reduce", "replicas", "[0, 4]"): 270,
+        },
+        rel=0.03,
+    )
 
 
 @pytest.mark.sanitized
-@pytest.mark.parametrize(("slower", "first", "named"), [
-    ((), "pipeline_bubble", []), ((5,), "late_rank", [5]), ((4, 5), "heavy_stage", [])])
+@pytest.mark.parametrize(
+    ("slower", "first", "named"), [((), "pipeline_bubble", []), ((5,), "late_rank", [5]), ((4, 5), "heavy_stage", [])]
+)
 def test_a_pipeline_is_judged_by_stage(diagnose: Diagnose, slower: tuple[int], first: str, named: list[int]) -> None:
     found = diagnose(recorded(PIPELINE, slow(*slower)))
     assert (causes(found)[0], found["late_ranks"], found["stages"]) == (first, named, [[0, 1], [2, 3], [4, 5], [6, 7]])
@@ -115,11 +129,16 @@ def test_many_collectives_make_up_for_few_steps(diagnose: Diagnose, steps: int) 
     assert diagnose(uneven)["late_ranks"] == []
 
 
-@pytest.mark.parametrize(("name", "category", "activity", "said"), [
-    ("hipMalloc", "cuda_runtime", "allocator", "allocator"), ("aten::sort", "cpu_op", "event", "`aten::sort`"),
-    ("Optimizer.step#CPUAdam.step", "user_annotation", "optimizer", "optimizer"),
-    ("compile (dynamo_timed)", "user_annotation", "compiler", "compilation"),
-    ("tokenize", "user_annotation", "event", "`tokenize`")])
+@pytest.mark.parametrize(
+    ("name", "category", "activity", "said"),
+    [
+        ("hipMalloc", "cuda_runtime", "allocator", "allocator"),
+        ("aten::sort", "cpu_op", "event", "`aten::sort`"),
+        ("Optimizer.step#CPUAdam.step", "user_annotation", "optimizer", "optimizer"),
+        ("compile (dynamo_timed)", "user_annotation", "compiler", "compilation"),
+        ("tokenize", "user_annotation", "event", "`tokenize`"),
+    ],
+)
 def test_idle_time_has_a_cause(diagnose: Diagnose, name: str, category: str, activity: str, said: str) -> None:
     def before(job: Job) -> None:
         with job.span("prepare"), job.span(name, category):
@@ -140,10 +159,15 @@ def test_a_share_is_of_the_same_ranks_step(diagnose: Diagnose) -> None:
     assert idle["share"] == pytest.approx(45 / 75, rel=0.01)
 
 
-@pytest.mark.parametrize(("kernel", "category", "named"), [
-    ("void deep_ep::intranode::combine<8>(int4*)", "kernel", [3]), ("exchange", "kernel", []),
-    ("void (anonymous namespace)::multimem_all_reduce_kernel<float>()", "kernel", [3]),
-    ("Memcpy PtoP (Device -> Device)", "gpu_memcpy", [3])])
+@pytest.mark.parametrize(
+    ("kernel", "category", "named"),
+    [
+        ("void deep_ep::intranode::combine<8>(int4*)", "kernel", [3]),
+        ("exchange", "kernel", []),
+        ("void (anonymous namespace)::multimem_all_reduce_kernel<float>()", "kernel", [3]),
+        ("Memcpy PtoP (Device -> Device)", "gpu_memcpy", [3]),
+    ],
+)
 def test_traffic_outside_nccl_is_declared(diagnose: Diagnose, kernel: str, category: str, named: list[int]) -> None:
     def before(job: Job) -> None:
         job.kernel(lambda rank: 20_000 if rank == 3 else 2000)
@@ -164,8 +188,10 @@ def test_the_advised_switches_take_the_predicted_time(diagnose: Diagnose, per_mi
     found = diagnose(traces)
     followed = diagnose(recorded(replace(mesh, gather_once=True, reduce_once=True), per_mib=per_mib))
     assert [line for line in found["code"].splitlines() if line[0] != "#"] == [
-        "model.set_reshard_after_forward(False)", "model.set_reshard_after_backward(last)",
-        "model.set_requires_gradient_sync(last)"]
+        "model.set_reshard_after_forward(False)",
+        "model.set_reshard_after_backward(last)",
+        "model.set_requires_gradient_sync(last)",
+    ]
     assert found["predicted_step_ns"] == pytest.approx(followed["step_ns"], rel=0.05)
     assert "192.0 MiB more memory" in found["advice"][found["code_after"]]
     assert "Prefetch" not in " ".join(found["advice"])
@@ -177,21 +203,31 @@ def test_the_advised_switches_take_the_predicted_time(diagnose: Diagnose, per_mi
 def test_a_framework_gets_the_switches_that_it_has_keys_for(diagnose: Diagnose) -> None:
     found = diagnose(recorded(Mesh(shards=4, micro_batches=4), per_mib=1000), "--framework", "accelerate")
     assert [line for line in found["code"].splitlines() if line[0] != "#"] == [
-        "reshard_after_forward=False", "sync_each_batch=False"]
+        "reshard_after_forward=False",
+        "sync_each_batch=False",
+    ]
     assert "In plain PyTorch" in " ".join(found["advice"]) and "ZeRO-1" in found["advice"][found["code_after"]]
 
 
 def test_a_slow_link_between_replicas_calls_for_compression(diagnose: Diagnose) -> None:
     found = diagnose(recorded(Mesh(1, 2, 4, across=1024)))
     followed = diagnose(recorded(Mesh(1, 2, 4, across=260)))
-    assert found["code"].splitlines() == ["# All ranks and all micro-batches must use the same parameters.",
-                                          'mergewise.compress_gradients(model, "int8")']
+    assert found["code"].splitlines() == [
+        "# All ranks and all micro-batches must use the same parameters.",
+        'mergewise.compress_gradients(model, "int8")',
+    ]
     assert found["predicted_step_ns"] == pytest.approx(followed["step_ns"], rel=0.02)
 
 
-@pytest.mark.parametrize(("mesh", "layer", "per_mib", "said"), [
-    (Mesh(shards=2, prefetch=False), 2000, 60, ["Prefetch"]), (Mesh(shards=2), 2000, 60, []),
-    (Mesh(shards=2, layers=40, unit=MIB), 20, 20, ["larger units"]), (Mesh(shards=8), 2000, 1000, ["HSDP"])])
+@pytest.mark.parametrize(
+    ("mesh", "layer", "per_mib", "said"),
+    [
+        (Mesh(shards=2, prefetch=False), 2000, 60, ["Prefetch"]),
+        (Mesh(shards=2), 2000, 60, []),
+        (Mesh(shards=2, layers=40, unit=MIB), 20, 20, ["larger units"]),
+        (Mesh(shards=8), 2000, 1000, ["HSDP"]),
+    ],
+)
 def test_findings_of_sharding(diagnose: Diagnose, mesh: Mesh, layer: float, per_mib: float, said: list[str]) -> None:
     advice = " ".join(diagnose(recorded(mesh, layer, per_mib))["advice"])
     assert [finding for finding in ("Prefetch", "larger units", "HSDP") if finding in advice] == said

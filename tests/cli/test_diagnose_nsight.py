@@ -55,8 +55,11 @@ def training(mesh: Mesh | None = None, after_backward: bool = False) -> Traces:
     return job.traces()
 
 
-@pytest.mark.parametrize("mesh", [None, Mesh(replicas=2, tensor=2), Mesh(tensor=4), Mesh(shards=4), Mesh(2, 2)],
-                         ids=["ddp", "ddp and tensor", "tensor", "fsdp", "pipeline"])
+@pytest.mark.parametrize(
+    "mesh",
+    [None, Mesh(replicas=2, tensor=2), Mesh(tensor=4), Mesh(shards=4), Mesh(2, 2)],
+    ids=["ddp", "ddp and tensor", "tensor", "fsdp", "pipeline"],
+)
 def test_an_export_is_diagnosed_as_the_traces_of_its_job(diagnose: Diagnose, tmp_path: Path, mesh: Mesh | None) -> None:
     traces = training(mesh)
     expected, found = diagnose(traces), diagnose([export_of(traces, tmp_path / "job #1?.sqlite")])
@@ -85,8 +88,13 @@ def test_the_ranks_come_from_the_launcher_or_the_files(diagnose: Diagnose, tmp_p
     assert diagnose([tmp_path])["late_ranks"] == [2]
     assert "missing_ranks" in doubts(diagnose(files, "--world-size", 8))
     for rank, file in enumerate(files):
-        sql(file, *(f"INSERT INTO META_DATA_CAPTURE VALUES ('PROCESS_0:ENVIRONMENT_VARIABLE', '{variable}')"
-                    for variable in (f'RANK="{3 - rank}"', 'WORLD_SIZE="4"')))
+        sql(
+            file,
+            *(
+                f"INSERT INTO META_DATA_CAPTURE VALUES ('PROCESS_0:ENVIRONMENT_VARIABLE', '{variable}')"
+                for variable in (f'RANK="{3 - rank}"', 'WORLD_SIZE="4"')
+            ),
+        )
     assert diagnose(files)["late_ranks"] == [1]
     assert "missing_ranks" in doubts(diagnose(files[2:]))
     assert "same rank" in diagnose.refusal([files[0], shutil.copy(files[0], tmp_path / "copy.db")])
@@ -119,8 +127,10 @@ def test_each_case_of_a_run_has_its_overlap(diagnose: Diagnose, tmp_path: Path) 
     file = export_of_run(tmp_path / "run.sqlite")
     found = diagnose([file])
     jsonschema.validate(found, SCHEMA)
-    rows = [(case["name"], case["iterations"], *(case[f"{key}_ns"] / 1e3 for key in ("busy", "hidden", "exposed")))
-            for case in found["cases"]]
+    rows = [
+        (case["name"], case["iterations"], *(case[f"{key}_ns"] / 1e3 for key in ("busy", "hidden", "exposed")))
+        for case in found["cases"]
+    ]
     assert rows == [("tiny, batch 2, ddp, none", 2, 110, 40, 70), ("tiny, batch 2, <single>, none", 2, 110, 10, 100)]
     assert overlap_query(file) == rows
     apart = [export_of_run(tmp_path / f"{rank}.sqlite", range(rank, rank + 1)) for rank in (0, 1)]
@@ -135,8 +145,10 @@ def test_each_case_of_a_run_has_its_overlap(diagnose: Diagnose, tmp_path: Path) 
 
 @pytest.mark.slow
 def test_a_run_and_a_training_get_their_pages(diagnose: Diagnose, tmp_path: Path) -> None:
-    for file, said in [(export_of_run(tmp_path / "run.sqlite"), "&lt;single&gt;, none"),
-                       (export_of(training(), tmp_path / "job.sqlite"), "Rank 2 is late")]:
+    for file, said in [
+        (export_of_run(tmp_path / "run.sqlite"), "&lt;single&gt;, none"),
+        (export_of(training(), tmp_path / "job.sqlite"), "Rank 2 is late"),
+    ]:
         done = diagnose.program.run(*diagnose.arguments([file]), MERGEWISE_REPORT="on")
         page = Path(done.stdout.partition("Report: ")[2].strip()).read_text()
         assert said in page and "<svg" in page and file.name in page and "<single>" not in page
@@ -146,12 +158,20 @@ def test_a_run_and_a_training_get_their_pages(diagnose: Diagnose, tmp_path: Path
     assert ">121" in (tmp_path / "out/diagnosis.report.html").read_text().partition("Totals of the recording")[2]
 
 
-@pytest.mark.parametrize(("change", "said"), [
-    (lambda data: data[:-100], "is cut off"), (lambda data: data[:10], "is cut off"), (lambda _: b"", "is empty"),
-    (lambda _: b"<html>", "is no SQLite database"), (lambda data: data[:8192].ljust(len(data), b"x"), "is damaged"),
-    ("DROP TABLE StringIds", "no export of Nsight Systems"), (f"DROP TABLE {KERNELS}", "has no GPU kernels"),
-    (f"DELETE FROM {KERNELS} WHERE streamId <> 7", "has no kernels of NCCL"),
-    ("CREATE TABLE CUPTI_ACTIVITY_KIND_GRAPH_TRACE AS SELECT 5 AS start", "--cuda-graph-trace=node")])
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        (lambda data: data[:-100], "is cut off"),
+        (lambda data: data[:10], "is cut off"),
+        (lambda _: b"", "is empty"),
+        (lambda _: b"<html>", "is no SQLite database"),
+        (lambda data: data[:8192].ljust(len(data), b"x"), "is damaged"),
+        ("DROP TABLE StringIds", "no export of Nsight Systems"),
+        (f"DROP TABLE {KERNELS}", "has no GPU kernels"),
+        (f"DELETE FROM {KERNELS} WHERE streamId <> 7", "has no kernels of NCCL"),
+        ("CREATE TABLE CUPTI_ACTIVITY_KIND_GRAPH_TRACE AS SELECT 5 AS start", "--cuda-graph-trace=node"),
+    ],
+)
 def test_a_bad_file_is_rejected_with_its_cause(diagnose: Diagnose, tmp_path: Path, change: Any, said: str) -> None:
     file = export_of(training()[:1], tmp_path / "run.sqlite")
     if callable(change):
@@ -188,8 +208,11 @@ def real_export(name: str, directory: Path) -> tuple[Path, Path]:
 
 def swept(file: Path, condition: str) -> list[int]:
     """Returns the busy and the exposed time of NCCL's kernels, by counting what runs between all starts and ends."""
-    rows = sql(file, f"SELECT start, end, value GLOB 'nccl*' AS sends FROM {KERNELS} JOIN StringIds ON id = shortName "
-                     f"WHERE {condition}")
+    rows = sql(
+        file,
+        f"SELECT start, end, value GLOB 'nccl*' AS sends FROM {KERNELS} JOIN StringIds ON id = shortName "
+        f"WHERE {condition}",
+    )
     running, before, busy, exposed = [0, 0], 0, 0, 0
     for time, sends, change in sorted((row[edge], row[2], 1 - 2 * edge) for row in rows for edge in (0, 1)):
         busy += (time - before) * (running[1] > 0)
@@ -222,17 +245,26 @@ def test_real_exports_agree_with_a_sweep(diagnose: Diagnose, tmp_path: Path, nam
 @pytest.mark.slow
 def test_the_copies_of_a_real_data_loader_are_no_communication(diagnose: Diagnose, tmp_path: Path) -> None:
     _, file = real_export("ddp_h100", tmp_path)
-    sql(file, "UPDATE StringIds SET value = 'collective, group 0 of ddp, rank 0' WHERE value = 'ncclAllReduce'",
+    sql(
+        file,
+        "UPDATE StringIds SET value = 'collective, group 0 of ddp, rank 0' WHERE value = 'ncclAllReduce'",
         "INSERT INTO NVTX_EVENTS (start, end, eventType, text, globalTid) "
         "SELECT 0, MAX(end), 59, 'ours, measurement', globalTid FROM NVTX_EVENTS WHERE text GLOB 'step *'",
-        "UPDATE NVTX_EVENTS SET text = 'iteration of ddp, rank 0' WHERE text GLOB 'step *'")
+        "UPDATE NVTX_EVENTS SET text = 'iteration of ddp, rank 0' WHERE text GLOB 'step *'",
+    )
     busy = [diagnose([file])["cases"][0]["busy_ns"], 1e3 * overlap_query(file)[0][2]]
     assert busy == pytest.approx(2 * [swept(file, "1")[0] / 31], rel=1e-4)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("also", ["SELECT 1", "DELETE FROM ThreadNames",
-                                  "UPDATE StringIds SET value = 'own' WHERE value LIKE '%multi_tensor_apply%'"])
+@pytest.mark.parametrize(
+    "also",
+    [
+        "SELECT 1",
+        "DELETE FROM ThreadNames",
+        "UPDATE StringIds SET value = 'own' WHERE value LIKE '%multi_tensor_apply%'",
+    ],
+)
 def test_real_steps_are_found_without_their_ranges(diagnose: Diagnose, tmp_path: Path, also: str) -> None:
     _, file = real_export("ddp_h100", tmp_path)
     marked = diagnose([file])
@@ -246,15 +278,23 @@ def test_real_steps_are_found_without_their_ranges(diagnose: Diagnose, tmp_path:
     assert diagnose([layers])["steps"] == 0, "its layers repeat, but it has no training step"
 
 
-@pytest.mark.parametrize(("edits", "cause"), [
-    (["UPDATE NVTX_EVENTS SET binaryData = NULL"], "`nsys export --include-blobs=true` keeps them"),
-    (["UPDATE NVTX_EVENTS SET binaryData = x'00' WHERE binaryData IS NOT NULL"], "did not record them"),
-    (["UPDATE NVTX_EVENTS SET binaryData = NULL", "DROP TABLE NVTX_PAYLOAD_SCHEMA_ENTRIES"], "did not record them"),
-    (["DELETE FROM NVTX_EVENTS WHERE binaryData IS NOT NULL"], "no NVTX ranges of NCCL's own calls"),
-    (["UPDATE NVTX_EVENTS SET start = start - 9, end = start - 8 WHERE binaryData IS NOT NULL"], "each kernel serves"),
-], ids=["exported without", "unreadable", "an old NCCL", "no ranges", "unmatched"])
-def test_another_export_is_asked_for_only_if_it_helps(diagnose: Diagnose, tmp_path: Path, edits: list[str],
-                                                      cause: str) -> None:
+@pytest.mark.parametrize(
+    ("edits", "cause"),
+    [
+        (["UPDATE NVTX_EVENTS SET binaryData = NULL"], "`nsys export --include-blobs=true` keeps them"),
+        (["UPDATE NVTX_EVENTS SET binaryData = x'00' WHERE binaryData IS NOT NULL"], "did not record them"),
+        (["UPDATE NVTX_EVENTS SET binaryData = NULL", "DROP TABLE NVTX_PAYLOAD_SCHEMA_ENTRIES"], "did not record them"),
+        (["DELETE FROM NVTX_EVENTS WHERE binaryData IS NOT NULL"], "no NVTX ranges of NCCL's own calls"),
+        (
+            ["UPDATE NVTX_EVENTS SET start = start - 9, end = start - 8 WHERE binaryData IS NOT NULL"],
+            "each kernel serves",
+        ),
+    ],
+    ids=["exported without", "unreadable", "an old NCCL", "no ranges", "unmatched"],
+)
+def test_another_export_is_asked_for_only_if_it_helps(
+    diagnose: Diagnose, tmp_path: Path, edits: list[str], cause: str
+) -> None:
     file = export_of(training(), tmp_path / "run.sqlite")
     sql(file, *edits)
     (note,) = [note for note in diagnose([file])["notes"] if "sizes and process groups are missing" in note]
@@ -263,7 +303,10 @@ def test_another_export_is_asked_for_only_if_it_helps(diagnose: Diagnose, tmp_pa
 
 def test_a_call_of_nccl_is_not_proposed_as_a_step(diagnose: Diagnose, tmp_path: Path) -> None:
     file = export_of(training(Mesh(shards=4)), tmp_path / "run.sqlite")
-    sql(file, "DELETE FROM NVTX_EVENTS WHERE binaryData IS NULL",
-        "DELETE FROM CUPTI_ACTIVITY_KIND_RUNTIME WHERE start NOT IN (SELECT start FROM NVTX_EVENTS)")
+    sql(
+        file,
+        "DELETE FROM NVTX_EVENTS WHERE binaryData IS NULL",
+        "DELETE FROM CUPTI_ACTIVITY_KIND_RUNTIME WHERE start NOT IN (SELECT start FROM NVTX_EVENTS)",
+    )
     notes = " ".join(diagnose([file])["notes"])
     assert "NVTX range" in notes and "'nccl" not in notes

@@ -68,20 +68,25 @@ def advice(found: Document) -> str:
 
 def cluster(directory: Path, latency: float, per_mib: float) -> Path:
     points = [[size, 1e3 * (latency + per_mib * size / MIB)] for size in (4, 64 * MIB)]
-    (directory / "ours.yaml").write_text("schema: mergewise/cluster/1\nname: ours\ndescription: d\nsource: s\n"
-                                         f"all_reduce: [{{ranks: 2, points: {points}}}]")
+    (directory / "ours.yaml").write_text(
+        "schema: mergewise/cluster/1\nname: ours\ndescription: d\nsource: s\n"
+        f"all_reduce: [{{ranks: 2, points: {points}}}]"
+    )
     return directory / "ours.yaml"
 
 
-@pytest.mark.parametrize("training", [
-    pytest.param(Training(after=MIXED[::-1]), id="tensor by tensor"),
-    pytest.param(Training(after=(*MIXED, 4), late=9000), id="with a loss and a late rank"),
-    pytest.param(Training(after=(25 * MIB, 7 * MIB, MIB)), id="flat chunks"),
-    pytest.param(Training(SMALL, SMALL, layer=20), id="latencies"),
-    pytest.param(Training(after=MIXED, passes=3), id="accumulation"),
-    pytest.param(Training(after=MIXED, passes=3, after_each_pass=True), id="after each micro-batch"),
-    pytest.param(Training(caps=(0,), blocking=True), id="blocking hooks"),
-])
+@pytest.mark.parametrize(
+    "training",
+    [
+        pytest.param(Training(after=MIXED[::-1]), id="tensor by tensor"),
+        pytest.param(Training(after=(*MIXED, 4), late=9000), id="with a loss and a late rank"),
+        pytest.param(Training(after=(25 * MIB, 7 * MIB, MIB)), id="flat chunks"),
+        pytest.param(Training(SMALL, SMALL, layer=20), id="latencies"),
+        pytest.param(Training(after=MIXED, passes=3), id="accumulation"),
+        pytest.param(Training(after=MIXED, passes=3, after_each_pass=True), id="after each micro-batch"),
+        pytest.param(Training(caps=(0,), blocking=True), id="blocking hooks"),
+    ],
+)
 def test_the_advised_buckets_take_the_predicted_time(diagnose: Diagnose, training: Training) -> None:
     found = diagnose(training.traces())
     followed = diagnose(training.with_caps(*found["bucket_cap_mb_list"]))
@@ -138,9 +143,14 @@ def test_a_cast_or_a_reduce_scatter_gets_its_gain_without_the_code_of_ddp(diagno
     assert (found["code"], "--overlap-grad-reduce" in advice(found)) == (None, True)
 
 
-@pytest.mark.parametrize(("training", "said"), [
-    (Training(after=(sum(MIXED),), per_mib=5), "Buckets will not help"),
-    (Training(after=(MIB,), per_mib=9000), "No buckets are proposed")], ids=["fast link", "not the gradients"])
+@pytest.mark.parametrize(
+    ("training", "said"),
+    [
+        (Training(after=(sum(MIXED),), per_mib=5), "Buckets will not help"),
+        (Training(after=(MIB,), per_mib=9000), "No buckets are proposed"),
+    ],
+    ids=["fast link", "not the gradients"],
+)
 def test_overlap_is_not_advised_in_vain(diagnose: Diagnose, training: Training, said: str) -> None:
     (text,) = diagnose(training.traces())["advice"]
     assert text.startswith(said)

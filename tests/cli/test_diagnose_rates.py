@@ -22,8 +22,11 @@ MESHES = {
     "sharded": [Mesh(shards=4), Mesh(shards=4, micro_batches=2), Mesh(replicas=2, shards=4)],
     "tensor": [Mesh(replicas=2, tensor=4), Mesh(shards=2, tensor=4), Mesh(shards=4, tensor=2), Mesh(tensor=4)],
     "pipeline": [Mesh(4, 2, layers=2, micro_batches=4), Mesh(2, shards=4, layers=2, micro_batches=2)],
-    "hybrid": [Mesh(2, 2, tensor=2, layers=2, micro_batches=3), Mesh(2, shards=2, tensor=2, layers=2, micro_batches=2),
-               Mesh(1, 2, 2, 2)],
+    "hybrid": [
+        Mesh(2, 2, tensor=2, layers=2, micro_batches=3),
+        Mesh(2, shards=2, tensor=2, layers=2, micro_batches=2),
+        Mesh(1, 2, 2, 2),
+    ],
 }
 RECORDINGS = ("cycles", "short", "missing")  # These take any mesh.
 

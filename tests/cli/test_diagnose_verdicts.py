@@ -24,8 +24,9 @@ def diagnose(program: Any, tmp_path: Path) -> Diagnose:
     return Diagnose(program, tmp_path)
 
 
-def recorded(job: Job, body: Callable[[int], None] | None = None, steps: range = range(5),
-             late: dict[int, float] | None = None) -> list[Document]:
+def recorded(
+    job: Job, body: Callable[[int], None] | None = None, steps: range = range(5), late: dict[int, float] | None = None
+) -> list[Document]:
     for number in steps:
         with job.step(number):
             job.load(lambda rank: (late or {}).get(rank, 50))
@@ -80,8 +81,10 @@ def test_a_late_rank_is_named_with_its_reason(diagnose: Diagnose, layout: str, r
     assert ("FSDP" in json.dumps(found["advice"])) == (layout == "fsdp")
 
 
-@pytest.mark.parametrize(("late", "named", "hosts"), [
-    ([4, 5, 6, 7], True, ["node1"]), ([4, 5, 6], True, []), ([1, 6], True, []), (range(7), False, [])])
+@pytest.mark.parametrize(
+    ("late", "named", "hosts"),
+    [([4, 5, 6, 7], True, ["node1"]), ([4, 5, 6], True, []), ([1, 6], True, []), (range(7), False, [])],
+)
 def test_ranks_that_are_late_together(diagnose: Diagnose, late: list[int], named: bool, hosts: list[str]) -> None:
     found = diagnose(recorded(Job(8, per_host=4), late=dict.fromkeys(late, 9000)))
     assert (found["late_ranks"], found["late_hosts"]) == (late if named else [], hosts)
@@ -108,11 +111,18 @@ def test_part_of_the_ranks_does_not_show_who_holds_them_up(diagnose: Diagnose) -
     assert (found["late_ranks"], doubts(found)[0]) == ([], "missing_ranks")
 
 
-@pytest.mark.parametrize(("stalls", "cause", "waited_for", "named"), [
-    ({1: [2], 5: [2], 9: [2]}, "late_rank", [2], []), ({1: [0], 5: [1], 9: [2]}, "late_rank", [], []),
-    ({step: [2] for step in (1, 3, 5, 7, 9)}, "late_rank", [2], [2]), ({4: range(4)}, "idle_device", [], [])])
-def test_stalls_are_not_hidden_by_the_median(diagnose: Diagnose, stalls: dict[int, list[int]], cause: str,
-                                             waited_for: list[int], named: list[int]) -> None:
+@pytest.mark.parametrize(
+    ("stalls", "cause", "waited_for", "named"),
+    [
+        ({1: [2], 5: [2], 9: [2]}, "late_rank", [2], []),
+        ({1: [0], 5: [1], 9: [2]}, "late_rank", [], []),
+        ({step: [2] for step in (1, 3, 5, 7, 9)}, "late_rank", [2], [2]),
+        ({4: range(4)}, "idle_device", [], []),
+    ],
+)
+def test_stalls_are_not_hidden_by_the_median(
+    diagnose: Diagnose, stalls: dict[int, list[int]], cause: str, waited_for: list[int], named: list[int]
+) -> None:
     job = Job(4)
 
     def body(number: int) -> None:
@@ -123,8 +133,11 @@ def test_stalls_are_not_hidden_by_the_median(diagnose: Diagnose, stalls: dict[in
     lost = 300e6 * len(stalls) / 12
     assert (first_cause(found), found["late_ranks"]) == ((cause, "data_loader"), named)
     assert (found["slow_steps"]["steps"], found["slow_steps"]["waited_for"]) == (list(stalls), waited_for)
-    assert [found["causes"][0]["ns"], found["mean_step_ns"] - found["step_ns"],
-            found["longest_step_ns"] - found["step_ns"]] == pytest.approx([lost, lost, 300e6], rel=0.01)
+    assert [
+        found["causes"][0]["ns"],
+        found["mean_step_ns"] - found["step_ns"],
+        found["longest_step_ns"] - found["step_ns"],
+    ] == pytest.approx([lost, lost, 300e6], rel=0.01)
 
 
 @pytest.mark.parametrize(("passes", "blocking"), [(1, True), (3, False)])
@@ -171,12 +184,19 @@ def test_on_a_cpu_the_loader_is_idle_time_and_waiting_is_not_compute(diagnose: D
         marks, calls = events([trace], "ProfilerStep"), events([trace], "c10d::broadcast")
         for mark, call, work in zip(marks, calls, events([trace], "gloo:broadcast"), strict=True):
             loader = {**mark, "name": "enumerate(DataLoader)#_Iter.__next__", "dur": call["ts"] - mark["ts"] - 2}
-            function = {**call, "name": "SyncBatchNorm", "ts": call["ts"] - 1, "dur": work["dur"],
-                        "args": {"Sequence number": 1}}
+            function = {
+                **call,
+                "name": "SyncBatchNorm",
+                "ts": call["ts"] - 1,
+                "dur": work["dur"],
+                "args": {"Sequence number": 1},
+            }
             trace["traceEvents"] += [loader, {**loader, "name": "aten::stack"}, function, {**work, "tid": 21}]
     found = diagnose(traces)
     assert {cause["cause"]: (round(cause["ns"] / 1e6), cause["reason"]) for cause in found["causes"][:2]} == {
-        "late_rank": (30, "data_loader"), "idle_device": (90, "data_loader")}
+        "late_rank": (30, "data_loader"),
+        "idle_device": (90, "data_loader"),
+    }
 
 
 def test_compression_is_predicted_and_int8_is_advised_first(diagnose: Diagnose) -> None:
@@ -199,18 +219,33 @@ def test_compression_is_predicted_and_int8_is_advised_first(diagnose: Diagnose) 
 
 @pytest.mark.parametrize(("per_mib", "said"), [(100, "runs as expected"), (400, "NCCL_DEBUG")])
 def test_bandwidths_are_compared_with_the_cluster(diagnose: Diagnose, tmp_path: Path, per_mib: int, said: str) -> None:
-    (tmp_path / "ours.yaml").write_text(json.dumps({
-        "schema": "mergewise/cluster/1", "name": "ours", "description": "d", "source": "s",
-        "reduce_scatter": [{"ranks": 4, "points": [[MIB, 130e3], [32 * MIB, 3230e3]]}],
-        "all_gather": [{"ranks": 4, "points": [[MIB, 130e3], [32 * MIB, 3230e3]]}]}))
+    (tmp_path / "ours.yaml").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/cluster/1",
+                "name": "ours",
+                "description": "d",
+                "source": "s",
+                "reduce_scatter": [{"ranks": 4, "points": [[MIB, 130e3], [32 * MIB, 3230e3]]}],
+                "all_gather": [{"ranks": 4, "points": [[MIB, 130e3], [32 * MIB, 3230e3]]}],
+            }
+        )
+    )
     job = Job(4, per_mib)
     traces = recorded(job, lambda _: job.fsdp_pass(), late={1: 5000})
     found = diagnose(traces, "--cluster", tmp_path / "ours.yaml")
-    expected = {name: (pytest.approx(0.75 * whole * MIB / (30e3 + 1e3 * per_mib * own), rel=1e-3),
-                       pytest.approx(0.75 * whole * MIB / (30e3 + 100e3 * own)), "measured")
-                for name, own, whole in [("reduce_scatter", 24, 24), ("all_gather", 4, 16)]}
-    assert {one["collective"]: (one["busbw_gb_per_s"], one["cluster_busbw_gb_per_s"], one["cluster_basis"])
-            for one in found["bandwidths"]} == expected
+    expected = {
+        name: (
+            pytest.approx(0.75 * whole * MIB / (30e3 + 1e3 * per_mib * own), rel=1e-3),
+            pytest.approx(0.75 * whole * MIB / (30e3 + 100e3 * own)),
+            "measured",
+        )
+        for name, own, whole in [("reduce_scatter", 24, 24), ("all_gather", 4, 16)]
+    }
+    assert {
+        one["collective"]: (one["busbw_gb_per_s"], one["cluster_busbw_gb_per_s"], one["cluster_basis"])
+        for one in found["bandwidths"]
+    } == expected
     assert said in " ".join(found["advice"])
     assert "unknown cluster" in diagnose.refusal(traces, "--cluster", "nowhere")
 
@@ -233,8 +268,10 @@ def test_cycles_in_subdirectories_are_joined(diagnose: Diagnose, tmp_path: Path)
     assert "3 cycles, and 1 of them lack ranks" in found["notes"][-1]
 
 
-@pytest.mark.parametrize(("header", "cause"), [({}, "no_sync()"), ({"backend": "mpi"}, "backend is mpi"),
-                                               ({"world_size": 1}, "has one rank")])
+@pytest.mark.parametrize(
+    ("header", "cause"),
+    [({}, "no_sync()"), ({"backend": "mpi"}, "backend is mpi"), ({"world_size": 1}, "has one rank")],
+)
 def test_a_trace_without_collectives_is_rejected_with_its_cause(diagnose: Diagnose, header: Any, cause: str) -> None:
     job = Job(2)
     trace = recorded(job, lambda _: job.ddp_pass(send=False))[0]
@@ -242,19 +279,31 @@ def test_a_trace_without_collectives_is_rejected_with_its_cause(diagnose: Diagno
     assert cause in diagnose.refusal([trace])
 
 
-@pytest.mark.parametrize(("head", "repeated", "cause"), [
-    (b"", b" ", "empty but for blanks"), (b'{"traceEvents": [', b"\n", "cut off"),
-    (b'{"traceEvents": [{"name": "', b"a", "longer than 16 MiB"), (b'{"traceEvents": [', b"[", "deeper than 1000"),
-    (b'{"traceEvents": [{"name": "\t', b"a", "longer than 16 MiB"),
-    (b'{"traceEvents": [{"args": {"Input Dims": [[', b"1,", "a million numbers")])
-def test_a_small_file_that_unpacks_to_much_takes_little_memory(program: Any, tmp_path: Path, head: bytes,
-                                                              repeated: bytes, cause: str) -> None:
+@pytest.mark.parametrize(
+    ("head", "repeated", "cause"),
+    [
+        (b"", b" ", "empty but for blanks"),
+        (b'{"traceEvents": [', b"\n", "cut off"),
+        (b'{"traceEvents": [{"name": "', b"a", "longer than 16 MiB"),
+        (b'{"traceEvents": [', b"[", "deeper than 1000"),
+        (b'{"traceEvents": [{"name": "\t', b"a", "longer than 16 MiB"),
+        (b'{"traceEvents": [{"args": {"Input Dims": [[', b"1,", "a million numbers"),
+    ],
+)
+def test_a_small_file_that_unpacks_to_much_takes_little_memory(
+    program: Any, tmp_path: Path, head: bytes, repeated: bytes, cause: str
+) -> None:
     file = tmp_path / "\x1b[2Jrank0.json.gz"
     file.write_bytes(gzip.compress(head) + 256 * gzip.compress(repeated * MIB))
     limit = resource.RLIM_INFINITY if program.sanitized else 250 * MIB  # ASan reserves terabytes when it starts.
-    done = subprocess.run([program.path, "diagnose", file, "--out", tmp_path], capture_output=True, text=True,
-                          check=False, timeout=120,
-                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, limit)))
+    done = subprocess.run(
+        [program.path, "diagnose", file, "--out", tmp_path],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=120,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, limit)),
+    )
     assert done.returncode == 2, done.stderr
     assert cause in done.stderr
     assert "\\x1b[2Jrank0" in done.stderr

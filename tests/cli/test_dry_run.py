@@ -17,15 +17,22 @@ def dry(program, config, *arguments):
 
 
 def test_it_lists_the_cases_that_a_run_measures_and_skips(program, make_config, tmp_path):
-    config = make_config(strategies=["wfbp", "dear"], compressors=["none", "topk"], ranks=[1, 2],
-                         iterations={"block": 1, "max": 1})
+    config = make_config(
+        strategies=["wfbp", "dear"], compressors=["none", "topk"], ranks=[1, 2], iterations={"block": 1, "max": 1}
+    )
     predicted = dry(program, config)
     assert not (tmp_path / "out").exists()
     assert program.run("run", config).returncode == 0
-    cases = [(case["ranks"], case["compressor"], case["strategy"], case["status"])
-             for case in result_of(tmp_path / "out/small")["cases"]]
-    assert cases == [(group["ranks"], group["compressor"], strategy, status) for group in predicted["groups"]
-                     for key, status in [("strategies", "ok"), ("skipped", "skipped")] for strategy in group[key]]
+    cases = [
+        (case["ranks"], case["compressor"], case["strategy"], case["status"])
+        for case in result_of(tmp_path / "out/small")["cases"]
+    ]
+    assert cases == [
+        (group["ranks"], group["compressor"], strategy, status)
+        for group in predicted["groups"]
+        for key, status in [("strategies", "ok"), ("skipped", "skipped")]
+        for strategy in group[key]
+    ]
     assert predicted["cases"] == 6 and len(cases) == 8
 
 
@@ -37,30 +44,39 @@ def test_memory_counts_gradients_compression_gemms_and_every_nccl_setting(progra
     padding = 3 * 2 * 16  # Each tensor may be a bucket with an aligned shard for each rank.
     assert (swept["memory_bytes"], swept["cases"]) == (3 * (gradients + padding), 15)
     small, large, timed = (
-        dry(program, make_config(workloads=[{"model": "resnet18", "batch": batch}],
-                                 compute={"mode": mode}))["memory_bytes"]
-        for batch, mode in [(8, "gemm"), (64, "gemm"), (64, "timed")])
+        dry(program, make_config(workloads=[{"model": "resnet18", "batch": batch}], compute={"mode": mode}))[
+            "memory_bytes"
+        ]
+        for batch, mode in [(8, "gemm"), (64, "gemm"), (64, "timed")]
+    )
     assert large > small > timed == 4 * 11689512
 
 
 def test_the_longest_time_is_the_budget_of_all_launches_or_none(program, make_config):
     config = make_config()
-    assert "Longest time: 6.0 min by the budget" in program.run(
-        "run", config, "--dry-run", "--budget", "2m", "--launches", 3).stdout
+    assert (
+        "Longest time: 6.0 min by the budget"
+        in program.run("run", config, "--dry-run", "--budget", "2m", "--launches", 3).stdout
+    )
     assert "Longest time: no limit" in program.run("run", config, "--dry-run").stdout
     unlimited = dry(program, config)
     assert unlimited["longest_ns"] is None
     assert unlimited["simulated_compute_ns"] == pytest.approx(5 * 10 * 2.7e6)
 
 
-@pytest.mark.parametrize(("keys", "said"), [
-    ({"strategies": ["wfpb"]}, "did you mean 'wfbp'"),
-    ({"workloads": [{"file": "missing.yaml"}]}, "missing.yaml"),
-    ({"device": "cuda"}, "expected nccl"),
-    ({"compute": {"mode": "gemm"}}, "needs the shapes"),
-    ({"workloads": [{"profile": str(ROOT / "configs/profiles/resnet50_10g.json")}], "strategies": ["dear"]},
-     "reduce_scatter"),
-])
+@pytest.mark.parametrize(
+    ("keys", "said"),
+    [
+        ({"strategies": ["wfpb"]}, "did you mean 'wfbp'"),
+        ({"workloads": [{"file": "missing.yaml"}]}, "missing.yaml"),
+        ({"device": "cuda"}, "expected nccl"),
+        ({"compute": {"mode": "gemm"}}, "needs the shapes"),
+        (
+            {"workloads": [{"profile": str(ROOT / "configs/profiles/resnet50_10g.json")}], "strategies": ["dear"]},
+            "reduce_scatter",
+        ),
+    ],
+)
 def test_what_would_end_a_run_ends_the_dry_run(program, make_config, keys, said):
     done = program.run("run", make_config(**keys), "--dry-run")
     assert (done.returncode, done.stdout) == (2, "") and said in done.stderr
@@ -75,8 +91,9 @@ def test_it_needs_neither_the_gpus_nor_the_interface_nor_the_ranks_of_the_job(pr
 
 def test_under_a_launcher_only_rank_0_prints_and_nobody_waits(program, make_config):
     config = make_config(ranks="all")
-    first, second = (program.run("run", config, "--dry-run", "--format", "json", RANK=rank, WORLD_SIZE="6")
-                     for rank in "01")
+    first, second = (
+        program.run("run", config, "--dry-run", "--format", "json", RANK=rank, WORLD_SIZE="6") for rank in "01"
+    )
     assert json.loads(first.stdout)["config"]["ranks"] == [6]
     assert (second.returncode, second.stdout) == (0, "")
 
@@ -84,7 +101,9 @@ def test_under_a_launcher_only_rank_0_prints_and_nobody_waits(program, make_conf
 def test_cluster_has_five_models_on_all_gpus_within_minutes(program):
     found = dry(program, "cluster", "--ranks", 16)
     assert [group["workload"].split()[0] for group in found["groups"] if group["compressor"] == "int8"] == [
-        *["resnet50", "inception_v3", "densenet121", "bert_base"] * 2, "gpt2"]
+        *["resnet50", "inception_v3", "densenet121", "bert_base"] * 2,
+        "gpt2",
+    ]
     assert [group.get("requested_comm_ratio") for group in found["groups"]] == [1.5] * 12 + [None] * 15
     assert found["config"]["compute"].items() >= {"precision": "mixed", "priority": "equal"}.items()
     on_cpus = dry(program, "cluster", "--device", "cpu", "--compressor", "none")
@@ -101,24 +120,40 @@ def test_ci_calibrates_nothing_and_measures_the_plans_of_its_profile(program, tm
     result = result_of(tmp_path / "out/ci")
     assert result["calibrations"] == [] and "link" not in result["config"]
     assert {case["strategy"]: len(case["plan"]["groups"]) for case in result["cases"]} == {
-        "wfbp": 161, "single": 1, "ddp": 5, "mg_wfbp": 7, "optimal": 7}
+        "wfbp": 161,
+        "single": 1,
+        "ddp": 5,
+        "mg_wfbp": 7,
+        "optimal": 7,
+    }
 
 
 def test_gathered_messages_grow_with_any_number_of_ranks(program, make_config):
-    config = make_config(tensors=[(440_000_000, 1)], compressors=["qsgd", "int8", "fp16"], device="gpu",
-                         collective="nccl")
-    few, many, most = ([group["memory_bytes"] for group in dry(program, config, "--ranks", ranks)["groups"]]
-                       for ranks in (16, 512, 65536))
+    config = make_config(
+        tensors=[(440_000_000, 1)], compressors=["qsgd", "int8", "fp16"], device="gpu", collective="nccl"
+    )
+    few, many, most = (
+        [group["memory_bytes"] for group in dry(program, config, "--ranks", ranks)["groups"]]
+        for ranks in (16, 512, 65536)
+    )
     # The calibration holds the messages of all its sizes, which add up to 1.8 times the largest.
     assert 1.8 < many[0] / (512 * 110e6) < 1.9 and few[1:] == many[1:] == most[1:]
 
 
 def test_it_takes_the_costs_of_a_hierarchical_exchange_from_a_profile(program, make_config, tmp_path):
     line = {"model": "linear", "a_ns": 50000, "b_ns_per_byte": 1}
-    (tmp_path / "p.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "m", "forward_ns": 1e6, "all_reduce": line,
-        "compressors": {"int4": dict.fromkeys(("compress", "decompress", "rounds"), line)},
-        "tensors": [{"name": "w", "bytes": 4096, "backward_ns": 1e5}]}))
+    (tmp_path / "p.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "m",
+                "forward_ns": 1e6,
+                "all_reduce": line,
+                "compressors": {"int4": dict.fromkeys(("compress", "decompress", "rounds"), line)},
+                "tensors": [{"name": "w", "bytes": 4096, "backward_ns": 1e5}],
+            }
+        )
+    )
     assert dry(program, make_config(workloads=[{"profile": "p.json"}], compressors=["int4"]))["cases"] == 5
 
 

@@ -20,14 +20,24 @@ STEERING = ("NCCL_TOPO_FILE", "NCCL_GRAPH_FILE", "CUDA_MPS_ACTIVE_THREAD_PERCENT
 def first(program: Any, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Has a config with a plan file and a rule, and its first launch."""
     directory = tmp_path_factory.mktemp("first")
-    (directory / "net.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "net", "ranks": 2, "forward_ns": 1e6,
-        "tensors": [{"name": f"t{i}", "bytes": 400, "backward_ns": 1e5} for i in range(2)],
-        "all_reduce": {"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 1}}))
+    (directory / "net.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "net",
+                "ranks": 2,
+                "forward_ns": 1e6,
+                "tensors": [{"name": f"t{i}", "bytes": 400, "backward_ns": 1e5} for i in range(2)],
+                "all_reduce": {"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 1},
+            }
+        )
+    )
     (directory / "plan.json").write_text('{"groups": [2]}')
     (directory / "rule.py").write_text("print(dict(groups=[2]))")
-    (directory / "c.yaml").write_text("{name: c, workloads: [{profile: net.json}], ranks: [2], "
-                                      "strategies: [ddp, {plan: {file: plan.json}}], iterations: {block: 2, max: 2}}")
+    (directory / "c.yaml").write_text(
+        "{name: c, workloads: [{profile: net.json}], ranks: [2], "
+        "strategies: [ddp, {plan: {file: plan.json}}], iterations: {block: 2, max: 2}}"
+    )
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(directory)
         done = program.run("run", "c.yaml", *RULE, "--out", "made", NCCL_DEBUG="WARN", NCCL_ALGO="Ring")
@@ -48,17 +58,26 @@ def site(first: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         file.write_text(text)
 
 
-@pytest.mark.parametrize(("file", "flags", "variables", "said", "resumes"), [
-    (None, ("--strategy-command", "mine=echo {groups: [2]}"), {}, "--strategy-command `mine`", False),
-    (("plan.json", '{"groups": [1, 2]}'), RULE, {}, "the plan in `plan.json`", False),
-    (("rule.py", "print(dict(groups=[1, 2]))"), RULE, {}, "the script of `mine`", False),
-    *((None, RULE, {name: "50"}, f"the variable `{name}`", False) for name in STEERING),
-    (None, RULE, {"NCCL_IB_DISABLE": "1"}, "the variable `NCCL_IB_DISABLE`", False),
-    (None, RULE, {"NCCL_DEBUG": "INFO", "SLURM_JOB_ID": "7", "CUDA_HOME": "/other"}, "", True)],
-    ids=["command", "plan", "script", *STEERING, "variable", "nothing"])
-def test_another_benchmark_is_neither_pooled_nor_resumed(program: Any, file: tuple[str, str] | None,
-                                                         flags: tuple[str, ...], variables: dict[str, str], said: str,
-                                                         resumes: bool) -> None:
+@pytest.mark.parametrize(
+    ("file", "flags", "variables", "said", "resumes"),
+    [
+        (None, ("--strategy-command", "mine=echo {groups: [2]}"), {}, "--strategy-command `mine`", False),
+        (("plan.json", '{"groups": [1, 2]}'), RULE, {}, "the plan in `plan.json`", False),
+        (("rule.py", "print(dict(groups=[1, 2]))"), RULE, {}, "the script of `mine`", False),
+        *((None, RULE, {name: "50"}, f"the variable `{name}`", False) for name in STEERING),
+        (None, RULE, {"NCCL_IB_DISABLE": "1"}, "the variable `NCCL_IB_DISABLE`", False),
+        (None, RULE, {"NCCL_DEBUG": "INFO", "SLURM_JOB_ID": "7", "CUDA_HOME": "/other"}, "", True),
+    ],
+    ids=["command", "plan", "script", *STEERING, "variable", "nothing"],
+)
+def test_another_benchmark_is_neither_pooled_nor_resumed(
+    program: Any,
+    file: tuple[str, str] | None,
+    flags: tuple[str, ...],
+    variables: dict[str, str],
+    said: str,
+    resumes: bool,
+) -> None:
     if file:
         Path(file[0]).write_text(file[1])
     assert program.run("run", "c.yaml", *flags, "--out", "out/launch-2", **variables).returncode == 0
@@ -95,8 +114,10 @@ def test_python_finds_the_same_facts_in_a_result_that_stores_none() -> None:
 
 def test_resuming_measures_a_failed_case_again_and_keeps_the_order(program: Any) -> None:
     Path("c.yaml").write_text(Path("c.yaml").read_text().replace("ranks: [2]", "ranks: [1, 2]"))
-    Path("rule.py").write_text("import json, os, sys\nassert json.load(sys.stdin)['ranks'] == 2 or os.path.exists('out/fixed')\n"
-                               "print(dict(groups=[2]))")
+    Path("rule.py").write_text(
+        "import json, os, sys\nassert json.load(sys.stdin)['ranks'] == 2 or os.path.exists('out/fixed')\n"
+        "print(dict(groups=[2]))"
+    )
     assert program.run("run", "c.yaml", *RULE, "--out", "out/run").returncode == 3
     before = result_of(Path("out/run"))["cases"]
     assert [case["status"] for case in before] == ["ok", "ok", "failed", "ok", "ok", "ok"]
@@ -113,9 +134,14 @@ def test_a_script_that_never_worked_may_be_fixed_before_resuming(program: Any) -
 
 
 # These two commands derive the facts as a run does, so an edit must reach the part of the result that a fact is from.
-SOURCES = {"models": "setup.networks", "commands": "setup.strategy_commands", "variables": "environment.settings.NCCL_ALGO",
-           "version.mergewise": "environment.mergewise.version", "version.commit": "environment.mergewise.git_revision",
-           "version.method": "method"}
+SOURCES = {
+    "models": "setup.networks",
+    "commands": "setup.strategy_commands",
+    "variables": "environment.settings.NCCL_ALGO",
+    "version.mergewise": "environment.mergewise.version",
+    "version.commit": "environment.mergewise.git_revision",
+    "version.method": "method",
+}
 # A requeued job may find another release.
 IRRELEVANT = {"rank": set(), "resume": {"version.mergewise", "version.commit", "version.method"}}
 
@@ -137,7 +163,9 @@ def test_rank_and_resume_name_each_fact_unless_it_is_irrelevant(program: Any, co
     Path("out/launch-2").mkdir()
     for name in result_of(Path("made"))["facts"].keys() - {"interfaces"}:
         part = result = result_of(Path("made")) | {"run_id": "other"}
-        source = SOURCES.get(name, name if name.startswith("config.") else "setup." + name.replace("machine.", "machines.0."))
+        source = SOURCES.get(
+            name, name if name.startswith("config.") else "setup." + name.replace("machine.", "machines.0.")
+        )
         *parents, key = source.split(".")
         for parent in parents:
             part = part[int(parent) if parent.isdigit() else parent]

@@ -21,8 +21,9 @@ import picture  # noqa: E402
 import standard_runs  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
-FIGURES = "\n".join((ROOT / page).read_text(encoding="utf-8")
-                    for page in ("docs/results.md", "docs/validation.md", "configs/README.md"))
+FIGURES = "\n".join(
+    (ROOT / page).read_text(encoding="utf-8") for page in ("docs/results.md", "docs/validation.md", "configs/README.md")
+)
 README = " ".join((ROOT / "README.md").read_text(encoding="utf-8").split())
 
 
@@ -38,16 +39,28 @@ def number(cell):
 def demo_steps():
     """Returns each strategy's step in ms, from the tutorial's table."""
     shown = re.findall(r"(?m)^(\w+) +none +\d+ +([\d.]+) \[", (ROOT / "docs/tutorial.md").read_text("utf-8"))
-    assert dict(shown).keys() == {"priority", "deferred_gather", "megatron", "optimal", "tuned", "mg_wfbp", "ddp",
-                                  "single", "wfbp"}
+    assert dict(shown).keys() == {
+        "priority",
+        "deferred_gather",
+        "megatron",
+        "optimal",
+        "tuned",
+        "mg_wfbp",
+        "ddp",
+        "single",
+        "wfbp",
+    }
     return {strategy: float(step) for strategy, step in shown}
 
 
 def test_the_readme_has_each_papers_first_comparison():
-    firsts = [next(row for row in table("paper") if row["paper"] == paper)
-              for paper in ("MG-WFBP", "OMGS-SGD", "MergeComp")]
-    ours, theirs = ("{}, {} and {}".format(*(row[column].split()[0] for row in firsts))
-                    for column in ("the paper's strategy", "the authors' figure"))
+    firsts = [
+        next(row for row in table("paper") if row["paper"] == paper) for paper in ("MG-WFBP", "OMGS-SGD", "MergeComp")
+    ]
+    ours, theirs = (
+        "{}, {} and {}".format(*(row[column].split()[0] for row in firsts))
+        for column in ("the paper's strategy", "the authors' figure")
+    )
     assert f"speed-ups of {ours}, where their authors report {theirs}." in README
 
 
@@ -55,16 +68,19 @@ def change(cell):
     return re.split(r" \(|;", cell)[0]
 
 
-@pytest.mark.parametrize(("score", "job", "counts"), [
-    ("score; hidden", "model, ratio", (13, 12)), ("score; hidden, compression", "model, compressor, ratio", (9, 24))])
+@pytest.mark.parametrize(
+    ("score", "job", "counts"),
+    [("score; hidden", "model, ratio", (13, 12)), ("score; hidden, compression", "model, compressor, ratio", (9, 24))],
+)
 def test_the_scores_follow_from_the_jobs(score, job, counts):
     scores, jobs = [row for row in table(score) if row[score] in table(job)[0]], table(job)
     assert (len(scores), len(jobs)) == counts
     for row in scores:
         name = row.pop(score)
         for column, cell in row.items() if name != "DDP's default" else ():
-            steps = [1 + number(one[name]) / 100
-                     for one in jobs if one[job].endswith(f", {column.replace('ratio ', '')}")]
+            steps = [
+                1 + number(one[name]) / 100 for one in jobs if one[job].endswith(f", {column.replace('ratio ', '')}")
+            ]
             assert len(steps) == 4 and number(cell) == pytest.approx(100 * (geometric_mean(steps) - 1), abs=0.11)
 
 
@@ -72,8 +88,10 @@ def test_the_readme_has_the_scores_of_the_results():
     dense, compressed, _ = tables_in((ROOT / "README.md").read_text(encoding="utf-8").replace("`", ""))
     assert README.count("Machine: ") == 1 and {"omgs", "mergecomp"} < {next(iter(row.values())) for row in compressed}
     assert {row["score; hidden"] for row in table("score; hidden")} < {next(iter(row.values())) for row in dense}
-    for shown, heads in ((dense, ("score; hidden", "not ranked, predicted")),
-                         (compressed, ("score; hidden, compression",))):
+    for shown, heads in (
+        (dense, ("score; hidden", "not ranked, predicted")),
+        (compressed, ("score; hidden, compression",)),
+    ):
         results = {row[head]: row for head in heads for row in table(head)}
         for row in shown:
             name = next(iter(row.values())).removesuffix(", predicted")
@@ -96,15 +114,19 @@ def test_the_readmes_conclusions_follow_from_the_jobs():
     buckets, overlapping = ["optimal", "robust", "mg_wfbp", "tuned"], ["priority", "deferred_gather"]
     assert f"better buckets gain {span(['1'], lambda job: -best(job, buckets))} % at a ratio of 1" in README
     assert f"runs gains {span(['2'], lambda job: -best(job, ['deferred_gather']))} %" in README
-    assert (f"{span(['1', '2'], behind)} points behind the best plan at the ratios 1 and 2, "
-            f"and {span(['1.5'], behind)} at 1.5") in README
+    assert (
+        f"{span(['1', '2'], behind)} points behind the best plan at the ratios 1 and 2, "
+        f"and {span(['1.5'], behind)} at 1.5"
+    ) in README
     assert f"boundaries gain {span(['2'], lambda job: -best(job, buckets))} % at a ratio of 2" in README
     assert f"forward pass gains {span(['2'], lambda job: -best(job, overlapping))} %" in README
 
 
 def test_the_readme_has_the_accuracy_on_unseen_runs():
-    described, timed, _ = ((f"{number(error):.0f} %", factor)
-                           for _, _, error, factor in (row.values() for row in table("simulate is given")))
+    described, timed, _ = (
+        (f"{number(error):.0f} %", factor)
+        for _, _, error, factor in (row.values() for row in table("simulate is given"))
+    )
     assert "by {} in the median, and by a factor of {} at worst".format(*described) in README
     assert "by {}, and by a factor of {} at worst".format(*timed) in README
 
@@ -119,23 +141,38 @@ def test_what_the_results_say_of_powersgd_follows_from_the_tables():
 
 def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(program, tmp_path, monkeypatch):
     monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
-    pages = ("README.md", "docs/results.md", "docs/validation.md", "docs/tutorial.md", "docs/advice.md",
-             "bench/micro/README.md", "configs/README.md")
+    pages = (
+        "README.md",
+        "docs/results.md",
+        "docs/validation.md",
+        "docs/tutorial.md",
+        "docs/advice.md",
+        "bench/micro/README.md",
+        "configs/README.md",
+    )
     for name in pages:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
-    (tmp_path / "ddp.json").write_text(json.dumps({
-        "machine": {"cpu": "Z80", "cores": 1, "virtual": False}, "busy": True, "find_buckets": "A", "tune": "B"}))
+    (tmp_path / "ddp.json").write_text(
+        json.dumps(
+            {"machine": {"cpu": "Z80", "cores": 1, "virtual": False}, "busy": True, "find_buckets": "A", "tune": "B"}
+        )
+    )
     figure_pages.write(tmp_path, tmp_path)
     for name in pages:
-        expected = re.sub(r"(?s)(?<=: ddp -->\n\n).*?(?=\n\n<!-- end)",
-                          "A\n\nB\n\nMachine: Z80, 1 core, next to other work.", (ROOT / name).read_text("utf-8"))
+        expected = re.sub(
+            r"(?s)(?<=: ddp -->\n\n).*?(?=\n\n<!-- end)",
+            "A\n\nB\n\nMachine: Z80, 1 core, next to other work.",
+            (ROOT / name).read_text("utf-8"),
+        )
         assert (tmp_path / name).read_text("utf-8") == expected, "run ci/figures.sh write"
 
 
 def test_the_timeline_and_the_sample_report_show_the_same_run():
-    timeline, report = (" ".join((ROOT / "docs" / name).read_text("utf-8").split())
-                        for name in ("images/timeline.svg", "sample-report.html"))
+    timeline, report = (
+        " ".join((ROOT / "docs" / name).read_text("utf-8").split())
+        for name in ("images/timeline.svg", "sample-report.html")
+    )
     steps = demo_steps()
     assert all(f"{step} ms" in report for step in steps.values())
     # The tutorial's 477.5 ms can be 477 or 478 ms in the timeline, which rounds the same median.
@@ -150,8 +187,9 @@ def test_the_picture_is_todays(program, tmp_path):
         assert shown.info["advised"] == picture.advised_step(result), "run ci/figures.sh picture"
 
 
-@pytest.mark.parametrize("fault", [{"flags": ["few_samples"]}, {"flags": ["machine_bound"]}, {"flags": ["unstable"]},
-                                   {"status": "partial"}])
+@pytest.mark.parametrize(
+    "fault", [{"flags": ["few_samples"]}, {"flags": ["machine_bound"]}, {"flags": ["unstable"]}, {"status": "partial"}]
+)
 def test_a_disturbed_demo_is_refused(fault):
     healthy = {"strategy": "ddp", "status": "ok", "flags": ["link_emulated", "oversubscribed"]}
     figure_runs.check_undisturbed({"cases": [healthy]})
@@ -170,14 +208,19 @@ def test_a_step_during_which_the_host_took_the_cores_is_refused(tmp_path, monkey
     assert (tmp_path / "demo.json").exists() == kept
 
 
-@pytest.mark.parametrize(("commit", "cpu", "refusal"), [
-    ("new", "Z80", "launch-2 was measured with the commit old, expected .* new"),
-    ("old", "6502", "launch-2 was measured on Z80, expected this machine's 6502")])
+@pytest.mark.parametrize(
+    ("commit", "cpu", "refusal"),
+    [
+        ("new", "Z80", "launch-2 was measured with the commit old, expected .* new"),
+        ("old", "6502", "launch-2 was measured on Z80, expected this machine's 6502"),
+    ],
+)
 def test_a_kept_launch_of_another_commit_or_processor_is_refused(tmp_path, commit, cpu, refusal):
     launch = tmp_path / "standard_compressed/launch-2"
     launch.mkdir(parents=True)
-    (launch / "result.json").write_text(json.dumps({
-        "environment": {"mergewise": {"git_revision": "old"}, "processor": {"model": "Z80"}}}))
+    (launch / "result.json").write_text(
+        json.dumps({"environment": {"mergewise": {"git_revision": "old"}, "processor": {"model": "Z80"}}})
+    )
     standard_runs.check_kept_launches(tmp_path, "old", "Z80 (family 1, model 1)")
     with pytest.raises(figure_runs.RunRejected, match=refusal):
         standard_runs.check_kept_launches(tmp_path, commit, cpu)

@@ -54,10 +54,18 @@ def test_a_file_or_a_result_with_zeros_plan_still_gives_its_buckets(program):
 
 
 def test_a_profile_without_an_all_gather_keeps_running_and_says_what_is_left_out(program, make_config):
-    Path("p.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "p", "ranks": 2, "forward_ns": 1e6,
-        "tensors": [{"name": name, "bytes": 400, "backward_ns": 1e6} for name in "ab"],
-        "all_reduce": {"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 1}}))
+    Path("p.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "p",
+                "ranks": 2,
+                "forward_ns": 1e6,
+                "tensors": [{"name": name, "bytes": 400, "backward_ns": 1e6} for name in "ab"],
+                "all_reduce": {"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 1},
+            }
+        )
+    )
     assert NOTE in said(program.run("plan", "--profile", "p.json", "--export", "deepspeed"))
     config = make_config(workloads=[{"profile": "p.json"}], strategies=["deepspeed"], iterations=FEW)
     assert NOTE in said(program.run("run", config))
@@ -78,8 +86,9 @@ def test_zero_is_verified_and_repeated(program, make_config, keys):
 
 def test_megatron_updates_its_shard_and_gathers_the_type_of_its_option(program):
     def step(*more):
-        return program.json("plan", *JOB, "--strategy", "megatron", "--option", "distributed_optimizer=true", *more,
-                            "--json")["iteration_ns"]
+        return program.json(
+            "plan", *JOB, "--strategy", "megatron", "--option", "distributed_optimizer=true", *more, "--json"
+        )["iteration_ns"]
 
     assert step("--optimizer-ms", 21) - step("--optimizer-ms", 1) == pytest.approx(10e6)
     assert step("--option", "param_dtype=bf16") < 0.95 * step("--option", "param_dtype=fp32")
@@ -92,11 +101,15 @@ def test_the_plan_of_fsdp_lists_what_is_sent(program):
     assert len(plan["collectives"]) == 34
 
 
-@pytest.mark.parametrize(("strategy", "why"), [
-    ("fsdp", "needs reshard_after_forward=false, prefetch=all and reduce_scatter_buffers=all"),
-    ({"fsdp": {**NEVER_WAITING, "shard_ranks": 1}}, "needs shard_ranks=all"),
-    ({"fsdp": {**NEVER_WAITING, "reduce_dtype": "bf16"}}, "needs reduce_dtype=auto"),
-    ({"megatron": {"param_dtype": "bf16"}}, "only with distributed_optimizer=true")])
+@pytest.mark.parametrize(
+    ("strategy", "why"),
+    [
+        ("fsdp", "needs reshard_after_forward=false, prefetch=all and reduce_scatter_buffers=all"),
+        ({"fsdp": {**NEVER_WAITING, "shard_ranks": 1}}, "needs shard_ranks=all"),
+        ({"fsdp": {**NEVER_WAITING, "reduce_dtype": "bf16"}}, "needs reduce_dtype=auto"),
+        ({"megatron": {"param_dtype": "bf16"}}, "only with distributed_optimizer=true"),
+    ],
+)
 def test_other_settings_stay_predictions(program, make_config, strategy, why):
     done = program.run("run", make_config(strategies=[strategy]))
     assert done.returncode == 2 and why in " ".join(done.stderr.split())
@@ -104,8 +117,12 @@ def test_other_settings_stay_predictions(program, make_config, strategy, why):
 
 @pytest.mark.parametrize("buffers", ["slice", "copy"])
 def test_fsdp_without_stalls_is_verified_and_repeated(program, make_config, buffers):
-    config = make_config(strategies=[{"fsdp": NEVER_WAITING}, {"fsdp": {**NEVER_WAITING, "unit_bytes": "tuned"}}],
-                         iterations=FEW, ranks=[3], buffers=buffers)
+    config = make_config(
+        strategies=[{"fsdp": NEVER_WAITING}, {"fsdp": {**NEVER_WAITING, "unit_bytes": "tuned"}}],
+        iterations=FEW,
+        ranks=[3],
+        buffers=buffers,
+    )
     model = json.loads(Path("small.model.yaml").read_text())
     for tensor, name in zip(model["tensors"], ["head", "blocks.0.weight", "embedding"], strict=True):
         tensor["name"] = name
@@ -119,13 +136,23 @@ def test_fsdp_without_stalls_is_verified_and_repeated(program, make_config, buff
     assert [span["group"] for span in spans if span["activity"] == "transfer" and span["rank"] == 0] == [1, 2, 3, 4]
 
 
-@pytest.mark.parametrize(("dtype", "keys"), [("bf16", {"ranks": [3]}), ("fp16", {"buffers": "copy"}),
-                                             ("bf16", {"link": {"a_us": 50, "gbps": 1}})], ids=str)
+@pytest.mark.parametrize(
+    ("dtype", "keys"),
+    [("bf16", {"ranks": [3]}), ("fp16", {"buffers": "copy"}), ("bf16", {"link": {"a_us": 50, "gbps": 1}})],
+    ids=str,
+)
 def test_half_weights_are_verified_labeled_and_repeated(program, make_config, dtype, keys):
     sharded = {"distributed_optimizer": True, "bucket_size": 1000}
-    config = make_config(iterations=FEW, **keys, strategies=[
-        "ddp", {"megatron": sharded}, {"megatron": {**sharded, "param_dtype": dtype}},
-        {"fsdp": {**NEVER_WAITING, "param_dtype": dtype}}])
+    config = make_config(
+        iterations=FEW,
+        **keys,
+        strategies=[
+            "ddp",
+            {"megatron": sharded},
+            {"megatron": {**sharded, "param_dtype": dtype}},
+            {"fsdp": {**NEVER_WAITING, "param_dtype": dtype}},
+        ],
+    )
     for result in (program.json("run", config, "--json"), program.json("run", "out/small", "--json")):
         validator("result").validate(result)
         cases, rows = result["cases"], result["verdict"]["rows"]
@@ -142,8 +169,21 @@ def test_accumulation_skips_only_fsdp(program, make_config):
 
 
 def test_the_advice_prints_no_code_for_the_options_that_remove_stalls(program):
-    job = ("simulate", "--model", "llama_3_8b", "--sequence-length", 512, "--gpu", "h100", "--nodes", 2,
-           "--gpus-per-node", 8, "--network-gbps", 100)
+    job = (
+        "simulate",
+        "--model",
+        "llama_3_8b",
+        "--sequence-length",
+        512,
+        "--gpu",
+        "h100",
+        "--nodes",
+        2,
+        "--gpus-per-node",
+        8,
+        "--network-gbps",
+        100,
+    )
     stated = said(program.run(*job, *flags(NEVER_WAITING)))
     assert "prefetch all, all reduce-scatter buffers" in stated
     for text in (stated, said(program.run(*job))):
@@ -152,9 +192,25 @@ def test_the_advice_prints_no_code_for_the_options_that_remove_stalls(program):
 
 def test_what_fsdp_holds_for_its_overlap_counts_as_memory(program):
     def needed(**options):
-        result = program.json("simulate", "--model", "llama_3_8b", "--sequence-length", 128, "--gpu", "h100", "--nodes",
-                              4, "--gpus-per-node", 8, "--network-gbps", 400, "--strategy", "fsdp", *flags(options),
-                              "--json")
+        result = program.json(
+            "simulate",
+            "--model",
+            "llama_3_8b",
+            "--sequence-length",
+            128,
+            "--gpu",
+            "h100",
+            "--nodes",
+            4,
+            "--gpus-per-node",
+            8,
+            "--network-gbps",
+            400,
+            "--strategy",
+            "fsdp",
+            *flags(options),
+            "--json",
+        )
         return result["cases"][0]["memory"]["needed_bytes"]
 
     usual = needed()

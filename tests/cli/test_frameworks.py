@@ -10,8 +10,12 @@ from schemas import validator
 
 BERT = "--model bert_base --batch 32 --gpu v100 --cluster ethernet_10g --ranks 8"
 LLAMA = "--model llama_3_8b --sequence-length 2048 --accumulation 4 --gpu h100 --gpus-per-node 8 --strategy fsdp"
-OWN_WORDS = {"pytorch": "DistributedDataParallel(", "trainer": "TrainingArguments(",
-             "accelerate": "DistributedDataParallelKwargs(", "lightning": "DDPStrategy("}
+OWN_WORDS = {
+    "pytorch": "DistributedDataParallel(",
+    "trainer": "TrainingArguments(",
+    "accelerate": "DistributedDataParallelKwargs(",
+    "lightning": "DDPStrategy(",
+}
 
 
 @pytest.fixture
@@ -42,21 +46,38 @@ def test_trainers_default_looks_for_unused_parameters(program, ask):
 @pytest.mark.parametrize("has_unused", [False, True])
 def test_the_cost_of_looking_for_unused_parameters_is_named(program, ask, tmp_path, has_unused):
     # As in BART, a small tensor is registered late and ready last, so it holds back the buckets after it.
-    tensors = [{"name": f"{index}.weight", "shape": [2048, 2048], "backward_ms": 10, "registered": index}
-               for index in reversed(range(12))]
+    tensors = [
+        {"name": f"{index}.weight", "shape": [2048, 2048], "backward_ms": 10, "registered": index}
+        for index in reversed(range(12))
+    ]
     tensors.append({"name": "norm.weight", "shape": [2048], "backward_ms": 0.1, "registered": 12})
-    (tmp_path / "net.yaml").write_text(json.dumps({"schema": "mergewise/model/1", "name": "net", "forward_ms": 60,
-                                                   "find_unused_parameters": has_unused, "tensors": tensors}))
+    (tmp_path / "net.yaml").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": "net",
+                "forward_ms": 60,
+                "find_unused_parameters": has_unused,
+                "tensors": tensors,
+            }
+        )
+    )
     job = f"--model {tmp_path}/net.yaml --nodes 2 --network-gbps 15"
     advice = ask(f"{job} --framework trainer --compressor none")
-    steps = [program.json("plan", *job.split(), "--strategy", "ddp", f"--option=find_unused_parameters={finds}",
-                          "--json")["iteration_ns"] for finds in ("true", "false")]
+    steps = [
+        program.json("plan", *job.split(), "--strategy", "ddp", f"--option=find_unused_parameters={finds}", "--json")[
+            "iteration_ns"
+        ]
+        for finds in ("true", "false")
+    ]
     assert advice["baseline"]["step_ns"] == pytest.approx(steps[0])
     assert (f"=False` alone would save {100 * (1 - steps[1] / steps[0]):.1f} %" in advice["said"]) != has_unused
 
 
-@pytest.mark.parametrize(("framework", "default"), [
-    ("trainer", ("bf16", "last")), ("accelerate", ("bf16", "last")), ("lightning", ("fp32", "always"))])
+@pytest.mark.parametrize(
+    ("framework", "default"),
+    [("trainer", ("bf16", "last")), ("accelerate", ("bf16", "last")), ("lightning", ("fp32", "always"))],
+)
 def test_a_sharded_job_is_compared_with_the_frameworks_default(ask, framework, default):
     advice = ask(f"{LLAMA} --nodes 2 --network-gbps 100 --framework {framework}")
     assert tuple(advice["baseline"]["sharding"][key] for key in ("reduce_dtype", "gradient_sync")) == default
@@ -92,8 +113,13 @@ def test_a_run_is_advised_for_the_framework_and_later_for_another(program, make_
     assert again["settings"][0]["framework"] == "lightning" and "Trainer's" not in json.dumps(again)
 
 
-@pytest.mark.parametrize(("flags", "said"), [
-    ("--framework lightning2", "'lightning'"), ("--framework trainer --option bucket_cap_mb_list=[1,5]", "single cap")])
+@pytest.mark.parametrize(
+    ("flags", "said"),
+    [
+        ("--framework lightning2", "'lightning'"),
+        ("--framework trainer --option bucket_cap_mb_list=[1,5]", "single cap"),
+    ],
+)
 def test_what_cannot_be_set_is_refused(program, tmp_path, flags, said):
     done = program.run("simulate", *f"{BERT} {flags}".split(), "-o", tmp_path)
     assert done.returncode == 2 and said in done.stderr

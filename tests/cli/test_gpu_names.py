@@ -7,9 +7,17 @@ from mergewise_track import gpus
 JOB = ("simulate", "--model", "resnet18", "--ranks", 1, "--strategy", "ddp", "--no-report")
 
 
-@pytest.mark.parametrize(("name", "gpu", "gib"), [
-    ("NVIDIA A100-SXM4-40GB", "a100_40gb", 40), ("Tesla V100-SXM2-16GB", "v100_16gb", 16), ("NVIDIA H20", "h20", 95),
-    ("NVIDIA RTX A6000", "a6000", 48), ("NVIDIA GH200 480GB", "gh200", 95), ("NVIDIA A10G", "a10g", 22.5)])
+@pytest.mark.parametrize(
+    ("name", "gpu", "gib"),
+    [
+        ("NVIDIA A100-SXM4-40GB", "a100_40gb", 40),
+        ("Tesla V100-SXM2-16GB", "v100_16gb", 16),
+        ("NVIDIA H20", "h20", 95),
+        ("NVIDIA RTX A6000", "a6000", 48),
+        ("NVIDIA GH200 480GB", "gh200", 95),
+        ("NVIDIA A10G", "a10g", 22.5),
+    ],
+)
 def test_a_drivers_name_gives_its_gpu(program, tmp_path, name, gpu, gib):
     (case,) = program.json(*JOB, "--gpu", name, "-o", tmp_path, "--json")["cases"]
     assert case["accelerator"] == gpus.find(name).id == gpu and case["memory"]["available_bytes"] == gib * 2**30

@@ -23,16 +23,22 @@ def test_the_goals_are_met_and_the_manual_has_todays_errors(program, monkeypatch
     printed = capsys.readouterr().out
     assert not ended.value.code, printed
 
-    expected = [f"| {runs} | {error} " for runs, error in
-                re.findall(r"(?m)^(?:one GPU|slow jobs|gain|anchored gain|FSDP):.* (\d+) rows +(\S+)", printed)]
+    expected = [
+        f"| {runs} | {error} "
+        for runs, error in re.findall(
+            r"(?m)^(?:one GPU|slow jobs|gain|anchored gain|FSDP):.* (\d+) rows +(\S+)", printed
+        )
+    ]
     ((jobs, refused),) = re.findall(r"refused:.* (\d+) rows +(\S+)", printed)
     expected.append(f"Of {jobs} sharded jobs that ran, {refused} %")
     for link in ("nvlink", "pcie", "host", "rdma", "tcp"):
         rows = [row for row in score["plain"].values() if row["link"] == link]
         measured = [100 * score["share"](row) for row in rows]
         errors = [100 * abs(score["share"](row, score["step"]) - score["share"](row)) for row in rows]
-        expected.append(f"| `{link}` | {len(rows)} | {statistics.median(measured):.0f} % | "
-                        f"{statistics.median(errors):.1f} | {max(errors):.0f} |")
+        expected.append(
+            f"| `{link}` | {len(rows)} | {statistics.median(measured):.0f} % | "
+            f"{statistics.median(errors):.1f} | {max(errors):.0f} |"
+        )
     manual = (ROOT / "docs/validation.md").read_text(encoding="utf-8")
     assert len(expected) == 11 and all(line in manual for line in expected), "\n".join(expected)
 
@@ -41,8 +47,9 @@ def test_the_manual_has_the_errors_on_unseen_runs(program, monkeypatch):
     runs = needs.reference_or_skip("gpu_runs/score_steps.py") / "gpu_runs"
     monkeypatch.setenv("MERGEWISE", str(program.path))
     printed = subprocess.check_output([sys.executable, runs / "score_steps.py", runs / "third", "-v"], text=True)
-    steps = [[float(step) for step in line.split() if step != "predicted"]
-             for line in re.findall(r"measured (.*)", printed)]
+    steps = [
+        [float(step) for step in line.split() if step != "predicted"] for line in re.findall(r"measured (.*)", printed)
+    ]
     medians = re.findall(r"\+(\S+) \((\d+)\)", printed.partition("all, absolute")[2])
     assert len(medians) == 3, printed
     manual = (ROOT / "docs/validation.md").read_text(encoding="utf-8")

@@ -20,8 +20,17 @@ def model_file(folder: Path, dtype: str) -> Path:
     size = 4 if dtype == "fp32" else 2
     tensors = [{"name": f"t{i}", "bytes": size * count, "backward_us": 20} for i, count in enumerate(ELEMENTS)]
     path = folder / f"{dtype}.model.yaml"
-    path.write_text(json.dumps({"schema": "mergewise/model/1", "name": f"in_{dtype}", "forward_us": 50,
-                                "grad_dtype": dtype, "tensors": tensors}))
+    path.write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": f"in_{dtype}",
+                "forward_us": 50,
+                "grad_dtype": dtype,
+                "tensors": tensors,
+            }
+        )
+    )
     return path
 
 
@@ -40,20 +49,30 @@ def files(folder: Path, *dtypes: str) -> list[dict[str, str]]:
 
 
 def python(*arguments: object) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([sys.executable, "-m", *map(str, arguments)], cwd=ROOT / "reports", capture_output=True,
-                          text=True, timeout=300, check=False)
+    return subprocess.run(
+        [sys.executable, "-m", *map(str, arguments)],
+        cwd=ROOT / "reports",
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
 
 
-@pytest.mark.parametrize(("dtype", "keys"), [
-    ("bf16", {"accumulation": 2, "link": {"a_us": 10, "gbps": 10}}),
-    ("fp16", {"buffers": "copy"}),
-])
+@pytest.mark.parametrize(
+    ("dtype", "keys"),
+    [
+        ("bf16", {"accumulation": 2, "link": {"a_us": 10, "gbps": 10}}),
+        ("fp16", {"buffers": "copy"}),
+    ],
+)
 def test_every_strategy_is_verified(program: Any, tmp_path: Path, dtype: str, keys: dict[str, Any]) -> None:
     output = run(program, tmp_path, workloads=files(tmp_path, dtype), strategies=sorted(REPLAYABLE), ranks=[3], **keys)
     result = result_of(tmp_path)
     assert {case["strategy"] for case in result["cases"] if case["verified"]} == REPLAYABLE
     assert {(case["workload"]["grad_dtype"], case["workload"]["bytes"]) for case in result["cases"]} == {
-        (dtype, 2 * sum(ELEMENTS))}
+        (dtype, 2 * sum(ELEMENTS))
+    }
     assert {part["grad_dtype"] for part in (result["config"], *result["profiles"].values())} == {dtype}
     assert f"batch 1, {dtype} gradients, 3 ranks" in output
 
@@ -87,9 +106,27 @@ def test_what_cannot_be_run_is_refused_in_one_sentence(program: Any, tmp_path: P
 
 def test_a_calibrated_profile_keeps_its_type(program: Any, tmp_path: Path) -> None:
     profile = tmp_path / "profile.json"
-    record = program.json("calibrate", "--file", model_file(tmp_path, "fp32"), "--grad-dtype", "bf16", "--ranks", 2,
-                          "--largest", 8, "--variants", "back_to_back", "--collectives", "all_reduce",
-                          "--budget", "4s", "--out", profile, "--format", "json")
+    record = program.json(
+        "calibrate",
+        "--file",
+        model_file(tmp_path, "fp32"),
+        "--grad-dtype",
+        "bf16",
+        "--ranks",
+        2,
+        "--largest",
+        8,
+        "--variants",
+        "back_to_back",
+        "--collectives",
+        "all_reduce",
+        "--budget",
+        "4s",
+        "--out",
+        profile,
+        "--format",
+        "json",
+    )
     written = json.loads(profile.read_text())
     assert record["grad_dtype"] == written["grad_dtype"] == "bf16"
     assert [tensor["bytes"] for tensor in written["tensors"]] == [2 * count for count in ELEMENTS]
@@ -99,8 +136,19 @@ def test_a_calibrated_profile_keeps_its_type(program: Any, tmp_path: Path) -> No
 
 
 def test_recommend_measures_in_the_type(program: Any, tmp_path: Path) -> None:
-    done = program.run("recommend", "--file", model_file(tmp_path, "fp32"), "--grad-dtype", "fp16", "--ranks", 2,
-                       "--budget", "10s", "--out", tmp_path)
+    done = program.run(
+        "recommend",
+        "--file",
+        model_file(tmp_path, "fp32"),
+        "--grad-dtype",
+        "fp16",
+        "--ranks",
+        2,
+        "--budget",
+        "10s",
+        "--out",
+        tmp_path,
+    )
     assert done.returncode == 0, done.stderr
     assert json.loads((tmp_path / "profile.json").read_text())["grad_dtype"] == "fp16"
     assert {case["workload"]["grad_dtype"] for case in result_of(tmp_path)["cases"] if case["verified"]} == {"fp16"}

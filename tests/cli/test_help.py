@@ -25,9 +25,13 @@ from mergewise_report import cli as report_cli  # noqa: E402
 from mergewise_track import ab_command  # noqa: E402
 from mergewise_track import cli as track_cli  # noqa: E402
 
-GROUPS = {"measure": "run recommend check selftest calibrate export", "predict": "simulate plan import reproduce",
-          "explain": "diagnose rank describe report", "track": "compare ab history",
-          "look up": "list version completion help"}
+GROUPS = {
+    "measure": "run recommend check selftest calibrate export",
+    "predict": "simulate plan import reproduce",
+    "explain": "diagnose rank describe report",
+    "track": "compare ab history",
+    "look up": "list version completion help",
+}
 COMMANDS = " ".join(GROUPS.values()).split()
 
 
@@ -57,8 +61,12 @@ def call(program, words):
 
 
 def entries(text, heading):
-    return [name for section in text.split("\n\n") if section.startswith(heading)
-            for name in re.findall(r"(?m)^  (\S+)  ", section)]
+    return [
+        name
+        for section in text.split("\n\n")
+        if section.startswith(heading)
+        for name in re.findall(r"(?m)^  (\S+)  ", section)
+    ]
 
 
 def helps(program, *words):
@@ -139,9 +147,13 @@ def try_example(program, line):
         assert code == 0, (line, said)
 
 
-@pytest.mark.parametrize("command", [
-    pytest.param(name, marks=[pytest.mark.extended] * (name in ("report", "reproduce", "simulate")))
-    for name in COMMANDS])
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param(name, marks=[pytest.mark.extended] * (name in ("report", "reproduce", "simulate")))
+        for name in COMMANDS
+    ],
+)
 def test_the_examples_work(program, tmp_path, monkeypatch, command):
     Path("inputs").mkdir()
     monkeypatch.chdir("inputs")
@@ -170,13 +182,21 @@ def test_report_and_export_start_their_programs_with_the_same_arguments(program,
         script = tmp_path / f"mergewise-{name}"
         script.write_text(f'#!/bin/sh\nprintf "%s|" {name} "$@"\nexit 3\n')
         script.chmod(0o755)
-        done = subprocess.run([tmp_path / "mergewise", name, "-o", "a b"], executable=program.path, check=False,
-                              capture_output=True, text=True, timeout=60, env=dict(os.environ))
+        done = subprocess.run(
+            [tmp_path / "mergewise", name, "-o", "a b"],
+            executable=program.path,
+            check=False,
+            capture_output=True,
+            text=True,
+            timeout=60,
+            env=dict(os.environ),
+        )
         assert (done.returncode, done.stdout) == (3, f"{name}|-o|a b|")
 
 
-@pytest.mark.parametrize("words", ["list models", "describe vgg11", "version", "run quickstart --dry-run",
-                                   "compare out/base out/new"])
+@pytest.mark.parametrize(
+    "words", ["list models", "describe vgg11", "version", "run quickstart --dry-run", "compare out/base out/new"]
+)
 def test_json_is_short_for_format_json(program, words):
     write_inputs(program, "")
     code, text = call(program, [*words.split(), "--json"])
@@ -184,9 +204,15 @@ def test_json_is_short_for_format_json(program, words):
     assert call(program, [*words.split(), "--json", "--format", "table"])[0] == 2
 
 
-@pytest.mark.parametrize(("words", "hint"), [
-    ("list strategy", "strategies"), ("list --jsn", "--json"), ("run demo --budgt=5s", "--budget"),
-    ("history list --jsn", "--json")])
+@pytest.mark.parametrize(
+    ("words", "hint"),
+    [
+        ("list strategy", "strategies"),
+        ("list --jsn", "--json"),
+        ("run demo --budgt=5s", "--budget"),
+        ("history list --jsn", "--json"),
+    ],
+)
 def test_a_typo_gets_a_hint_and_the_usage(program, words, hint):
     code, said = call(program, words.split())
     message, usage = said.splitlines()
@@ -194,12 +220,18 @@ def test_a_typo_gets_a_hint_and_the_usage(program, words, hint):
     assert usage.startswith(f"usage: mergewise {words.split()[0]} ")
 
 
-@pytest.mark.parametrize(("words", "message"), [
-    ("history checq", "unknown command 'checq', did you mean 'check'? Valid: add, list, show, baseline, remove, "),
-    ("import timing", "unknown command 'timing', did you mean 'timings'? Valid: "),
-    ("history", "expected a command: add, list, "), ("import", "expected a command: torch-trace, "),
-    ("history --json list", "--json: put it after `mergewise history list`"),
-    ("simulate suite --ranks 2", "--gpu"), ("simulate llama_3_8b", "write --model llama_3_8b")])
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        ("history checq", "unknown command 'checq', did you mean 'check'? Valid: add, list, show, baseline, remove, "),
+        ("import timing", "unknown command 'timing', did you mean 'timings'? Valid: "),
+        ("history", "expected a command: add, list, "),
+        ("import", "expected a command: torch-trace, "),
+        ("history --json list", "--json: put it after `mergewise history list`"),
+        ("simulate suite --ranks 2", "--gpu"),
+        ("simulate llama_3_8b", "write --model llama_3_8b"),
+    ],
+)
 def test_wrong_usage_says_what_to_do(program, words, message):
     code, said = call(program, words.split())
     assert code == 2 and message in said.splitlines()[0]

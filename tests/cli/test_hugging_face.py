@@ -20,9 +20,16 @@ def python_without_packages(tmp_path, monkeypatch):
     monkeypatch.setenv("MERGEWISE_CACHE", str(tmp_path / "cache"))
 
 
-@pytest.mark.parametrize(("name", "parameters"), [
-    ("Mistral-7B", 7_241_732_096), ("Qwen2.5-7B", 7_615_616_512), ("Qwen3-0.6B", 596_049_920),
-    ("GPT-2", 124_439_808), ("BERT", 109_514_298)])
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [
+        ("Mistral-7B", 7_241_732_096),
+        ("Qwen2.5-7B", 7_615_616_512),
+        ("Qwen3-0.6B", 596_049_920),
+        ("GPT-2", 124_439_808),
+        ("BERT", 109_514_298),
+    ],
+)
 def test_a_config_has_the_published_parameters_and_computes_in_16_bits(program, tmp_path, name, parameters):
     for gpu, arithmetic in ("a100", "bf16"), ("v100", "fp16"):
         found = program.json("describe", write_config(tmp_path / name, CONFIGS[name]), "--gpu", gpu, "--json")
@@ -40,31 +47,67 @@ def test_a_config_as_people_save_it_equals_the_built_in_model(program, tmp_path)
 
 def test_flags_and_configs_take_the_file_or_its_directory(program, tmp_path, monkeypatch):
     write_config(tmp_path / "mine", CONFIGS["GPT-2"])
-    (tmp_path / "s.yaml").write_text(json.dumps({"name": "s", "workloads": [{"model": "mine", "batch": 2}],
-                                                 "strategies": ["ddp"], "clusters": ["h100_nvlink"], "ranks": [8]}))
+    (tmp_path / "s.yaml").write_text(
+        json.dumps(
+            {
+                "name": "s",
+                "workloads": [{"model": "mine", "batch": 2}],
+                "strategies": ["ddp"],
+                "clusters": ["h100_nvlink"],
+                "ranks": [8],
+            }
+        )
+    )
     expected = program.json("simulate", tmp_path / "s.yaml", "--json", "-o", tmp_path / "out")["cases"]
     monkeypatch.chdir(tmp_path)
     for model in ("mine", "mine/", "mine/config.json"):
-        found = program.json("simulate", "--model", model, "--batch", 2, "--cluster", "h100_nvlink", "--ranks", 8,
-                             "--strategy", "ddp", "--json")
+        found = program.json(
+            "simulate",
+            "--model",
+            model,
+            "--batch",
+            2,
+            "--cluster",
+            "h100_nvlink",
+            "--ranks",
+            8,
+            "--strategy",
+            "ddp",
+            "--json",
+        )
         assert found["cases"] == expected and found["name"] == "mine-h100_nvlink-8"
 
 
-@pytest.mark.parametrize(("changes", "words"), [
-    ({"model_type": "gemma2", "architectures": ["Gemma2ForCausalLM"]}, ["'Gemma2ForCausalLM'", "pip install"]),
-    ({"model_type": "t5", "architectures": []}, ["'t5'", "MERGEWISE_PYTHON"]),
-    ({"architectures": ["LlamaForSequenceClassification"]}, ["'LlamaForSequenceClassification'", "transformers"]),
-    ({"num_local_experts": 8}, ["a mixture of experts", "mergewise export"]),
-    ({"model_type": "mamba2", "time_step_limit": [0, math.inf]}, ["'mamba2' is not built in"]),
-    ({"model_type": "vit", "id2label": dict.fromkeys(range(22000), "x" * 60)}, ["'vit' is not built in"]),
-    ({"model_type": None, "architectures": None, "_class_name": "UNet2DModel"}, ["'UNet2DModel'", "diffusers"]),
-    ({"quantization_config": {"bits": 4}}, ["quantization_config"]), ({"hidden_act": "prelu"}, ["'prelu'"]),
-    ({"model_type": None, "architectures": None}, ["no `model_type`"]),
-    ({"num_key_value_heads": 5}, ["a multiple of `num_key_value_heads`"]), ({"hidden_size": 4097}, ["a multiple"]),
-    *(({"num_hidden_layers": value}, ["`num_hidden_layers`", "1 to 512"]) for value in (0, None, 1e30, 2.5, [1]))])
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        ({"model_type": "gemma2", "architectures": ["Gemma2ForCausalLM"]}, ["'Gemma2ForCausalLM'", "pip install"]),
+        ({"model_type": "t5", "architectures": []}, ["'t5'", "MERGEWISE_PYTHON"]),
+        ({"architectures": ["LlamaForSequenceClassification"]}, ["'LlamaForSequenceClassification'", "transformers"]),
+        ({"num_local_experts": 8}, ["a mixture of experts", "mergewise export"]),
+        ({"model_type": "mamba2", "time_step_limit": [0, math.inf]}, ["'mamba2' is not built in"]),
+        ({"model_type": "vit", "id2label": dict.fromkeys(range(22000), "x" * 60)}, ["'vit' is not built in"]),
+        ({"model_type": None, "architectures": None, "_class_name": "UNet2DModel"}, ["'UNet2DModel'", "diffusers"]),
+        ({"quantization_config": {"bits": 4}}, ["quantization_config"]),
+        ({"hidden_act": "prelu"}, ["'prelu'"]),
+        ({"model_type": None, "architectures": None}, ["no `model_type`"]),
+        ({"num_key_value_heads": 5}, ["a multiple of `num_key_value_heads`"]),
+        ({"hidden_size": 4097}, ["a multiple"]),
+        *(({"num_hidden_layers": value}, ["`num_hidden_layers`", "1 to 512"]) for value in (0, None, 1e30, 2.5, [1])),
+    ],
+)
 def test_what_cannot_be_built_is_rejected_by_name(program, tmp_path, changes, words):
-    done = program.run("simulate", "--model", write_config(tmp_path, {**LLAMA, **changes}), "--cluster", "h100_nvlink",
-                       "--ranks", 8, "-o", tmp_path / "out")
+    done = program.run(
+        "simulate",
+        "--model",
+        write_config(tmp_path, {**LLAMA, **changes}),
+        "--cluster",
+        "h100_nvlink",
+        "--ranks",
+        8,
+        "-o",
+        tmp_path / "out",
+    )
     assert done.returncode == 2 and all(word in done.stderr for word in [*words, "config.json:"]), done.stderr
 
 
@@ -78,8 +121,10 @@ def test_without_peft_an_adapter_is_ignored_with_a_warning_but_the_flag_is_not(p
     assert done.returncode == 2 and "pip install torch transformers peft" in done.stderr
 
 
-@pytest.mark.parametrize(("script", "code", "words"), [
-    (None, 2, "which is no program"), ("echo broken >&2", 2, "('broken')"), ("kill -9 $$", 3, "by signal 9")])
+@pytest.mark.parametrize(
+    ("script", "code", "words"),
+    [(None, 2, "which is no program"), ("echo broken >&2", 2, "('broken')"), ("kill -9 $$", 3, "by signal 9")],
+)
 def test_a_broken_python_gets_one_sentence(program, tmp_path, script, code, words):
     (tmp_path / "python").write_text(f"#!/bin/sh\n{script}\n")
     (tmp_path / "python").chmod(0o755 if script else 0o644)

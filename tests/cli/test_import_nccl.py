@@ -16,14 +16,20 @@ from nccl_samples import FAILURE, head, log, time_of  # noqa: E402
 
 MIB = 1 << 20
 SIZES = (4096, MIB, 4 * MIB, 64 * MIB)
-SHIPPED = {"h100_measured": ["h100_nccl_*"], "aws_p4d": ["eks_p4d.log"], "aws_p5": ["p5_*"],
-           "a100_measured": ["superbench_*", "alcf_sophia_n2*"]}
+SHIPPED = {
+    "h100_measured": ["h100_nccl_*"],
+    "aws_p4d": ["eks_p4d.log"],
+    "aws_p5": ["p5_*"],
+    "a100_measured": ["superbench_*", "alcf_sophia_n2*"],
+}
 
 
 def points_of(text):
-    return {(collective, int(ranks)): dict(json.loads(points))
-            for collective, entries in re.findall(r"(?m)^(\w+):\n((?:  .*\n)+)", text)
-            for ranks, points in re.findall(r"(?s)ranks: (\d+)\s+points: (.*?\]\])", entries)}
+    return {
+        (collective, int(ranks)): dict(json.loads(points))
+        for collective, entries in re.findall(r"(?m)^(\w+):\n((?:  .*\n)+)", text)
+        for ranks, points in re.findall(r"(?s)ranks: (\d+)\s+points: (.*?\]\])", entries)
+    }
 
 
 @pytest.fixture
@@ -56,12 +62,17 @@ def test_a_simulation_takes_the_times_of_the_logs_and_marks_the_others(program, 
     (tmp_path / "logs").mkdir()
     (tmp_path / "logs/a.log").write_text(log(sizes=SIZES) + log(2, "all_gather", sizes=SIZES))
     (tmp_path / "logs/b.log").write_text(log(3, "reduce_scatter", sizes=SIZES))
-    done = program.run("import", "nccl-tests", tmp_path / "logs", "-o", tmp_path / "my site.yaml",
-                       PYTHONPATH=str(ROOT / "reports"))
+    done = program.run(
+        "import", "nccl-tests", tmp_path / "logs", "-o", tmp_path / "my site.yaml", PYTHONPATH=str(ROOT / "reports")
+    )
     assert done.returncode == 0 and "all_gather on any number of ranks but 4" in done.stderr, done.stderr
     make_config(tensors=[(4 * MIB, 1)])
-    result, done = simulate(workloads=[{"file": "small.model.yaml"}], clusters=["my site.yaml"], ranks=[4, 2, 64],
-                            strategies=["single", "dear"])
+    result, done = simulate(
+        workloads=[{"file": "small.model.yaml"}],
+        clusters=["my site.yaml"],
+        ranks=[4, 2, 64],
+        strategies=["single", "dear"],
+    )
     cases = result["cases"]
     # With one tensor nothing overlaps. dear sends a reduce-scatter and an all-gather.
     profile = next(iter(result["profiles"].values()))
@@ -74,14 +85,18 @@ def test_a_simulation_takes_the_times_of_the_logs_and_marks_the_others(program, 
 
 def test_runs_count_by_their_median_and_an_all_gather_by_one_ranks_share(imported):
     code, out, err = imported([log(1), log(2), log(9), log(1, "all_gather", ranks=8)])
-    assert code == 0 and points_of(out) == {("all_reduce", 4): {4096: 40200, 4 * MIB: 244800},
-                                            ("all_gather", 8): {512: 20100, MIB // 2: 122400}}
+    assert code == 0 and points_of(out) == {
+        ("all_reduce", 4): {4096: 40200, 4 * MIB: 244800},
+        ("all_gather", 8): {512: 20100, MIB // 2: 122400},
+    }
     assert "accelerator: h100\ngpus_per_node: 2\n" in out
     assert "2.log takes 9.0 times as long as 0.log" in err and "inside a node, so 2966 Gbit/s is assumed" in err
 
 
-@pytest.mark.parametrize(("ranks", "per_host", "share", "noted"),
-                         [(16, 8, 1, True), (32, 8, 1.5, True), (256, 8, 31 / 16, False), (2, 1, 1, False)])
+@pytest.mark.parametrize(
+    ("ranks", "per_host", "share", "noted"),
+    [(16, 8, 1, True), (32, 8, 1.5, True), (256, 8, 31 / 16, False), (2, 1, 1, False)],
+)
 def test_the_network_gets_what_must_have_crossed_it(imported, ranks, per_host, share, noted):
     text = log(ranks=ranks, per_host=per_host, sizes=SIZES)
     _, out, err = imported([text])
@@ -123,23 +138,42 @@ def test_a_slow_row_does_not_raise_the_larger_sizes(imported):
     assert list(points_of(out)["all_reduce", 4].values())[:2] == [45600, 45600] and "takes longer at 4 KiB" in err
 
 
-@pytest.mark.parametrize(("text", "why"), [
-    (head() + FAILURE, "Test NCCL failure"), (log(9, "sendrecv"), "no strategy uses sendrecv"),
-    (log(9, groups=2), "split into groups"), (log(9, ranks=1), "one rank"), (log(9, ranks=3), "different numbers"),
-    (log(9, per_host=1), "--gpus-per-node 1"), (log(9).replace(": 0 OK", ": 1 FAILED"), "wrong values"),
-    (re.sub("#  Rank.*\n", "", log(9)), "give --ranks"), (log(9).replace("   time", "cputime"), "no time on the GPU"),
-    (re.sub(r"(?m)     0( |$)", r" N/A\1", log(9, "alltoall", named=False)), "all_gather or alltoall")], ids=range(10))
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        (head() + FAILURE, "Test NCCL failure"),
+        (log(9, "sendrecv"), "no strategy uses sendrecv"),
+        (log(9, groups=2), "split into groups"),
+        (log(9, ranks=1), "one rank"),
+        (log(9, ranks=3), "different numbers"),
+        (log(9, per_host=1), "--gpus-per-node 1"),
+        (log(9).replace(": 0 OK", ": 1 FAILED"), "wrong values"),
+        (re.sub("#  Rank.*\n", "", log(9)), "give --ranks"),
+        (log(9).replace("   time", "cputime"), "no time on the GPU"),
+        (re.sub(r"(?m)     0( |$)", r" N/A\1", log(9, "alltoall", named=False)), "all_gather or alltoall"),
+    ],
+    ids=range(10),
+)
 def test_a_run_that_does_not_describe_the_cluster_is_named_and_left_out(imported, text, why):
     code, out, err = imported([log(), text])
     assert code == 0 and points_of(out) == points_of(imported([log()])[1])
     assert re.search(f"left out 1.log: .*{why}", err)
 
 
-@pytest.mark.parametrize(("texts", "options", "said"), [
-    ([log(), log(gpu="Tesla T4")], [], "different GPUs"), ([head() + FAILURE], [], "Test NCCL failure"),
-    (["hello"], [], "no known kind"), ([], ["none.log"], "does not exist"), ([log(sizes=[8])], [], "1 MiB"),
-    ([log()], ["-o", "0.log"], "the file to read"), ([log()], ["--ranks", "4"], "needs --gpus-per-node"),
-    ([log()], ["-o", "a.yaml", "--name", "b"], "named as its file")], ids=range(8))
+@pytest.mark.parametrize(
+    ("texts", "options", "said"),
+    [
+        ([log(), log(gpu="Tesla T4")], [], "different GPUs"),
+        ([head() + FAILURE], [], "Test NCCL failure"),
+        (["hello"], [], "no known kind"),
+        ([], ["none.log"], "does not exist"),
+        ([log(sizes=[8])], [], "1 MiB"),
+        ([log()], ["-o", "0.log"], "the file to read"),
+        ([log()], ["--ranks", "4"], "needs --gpus-per-node"),
+        ([log()], ["-o", "a.yaml", "--name", "b"], "named as its file"),
+    ],
+    ids=range(8),
+)
 def test_what_gives_no_cluster_is_refused_in_one_sentence(imported, texts, options, said):
     code, out, err = imported(texts, *options)
     assert (code, out, err.count("\n")) == (2, "", 1) and said in err
@@ -162,16 +196,23 @@ def test_a_cluster_brings_its_gpu_unless_the_config_gives_one(simulate, make_con
     assert gpus(clusters=clusters) == dict(zip(clusters, ["h100", "v100", "a100_40gb", "h100"], strict=True))
     assert gpus(clusters=clusters, accelerators=["v100"]) == dict.fromkeys(clusters, "v100")
     make_config()
-    assert gpus("compression_modelled_on", workloads=[{"file": "small.model.yaml"}], clusters=clusters[2:],
-                compressors=["topk"]) == {"aws_p4d": "a100_40gb", "aws_p5": "h100"}
+    assert gpus(
+        "compression_modelled_on", workloads=[{"file": "small.model.yaml"}], clusters=clusters[2:], compressors=["topk"]
+    ) == {"aws_p4d": "a100_40gb", "aws_p5": "h100"}
 
 
 def test_the_shipped_clusters_cover_every_rank_count(simulate):
     cases = simulate(clusters=list(SHIPPED), ranks=[2, 8, 16, 80, 4096], strategies=["single", "dear"])[0]["cases"]
     assert {case["status"] for case in cases} == {"ok"}
     measured = {(case["cluster"], case["ranks"]) for case in cases[::2] if not case["flags"]}
-    assert measured == {("h100_measured", 8), ("h100_measured", 80), ("a100_measured", 8), ("a100_measured", 16),
-                        ("aws_p4d", 16), ("aws_p5", 16)}
+    assert measured == {
+        ("h100_measured", 8),
+        ("h100_measured", 80),
+        ("a100_measured", 8),
+        ("a100_measured", 16),
+        ("aws_p4d", 16),
+        ("aws_p5", 16),
+    }
 
 
 @pytest.mark.parametrize("name", SHIPPED)
@@ -182,17 +223,23 @@ def test_the_shipped_clusters_have_the_times_of_their_logs(imported, name):
 
 
 def test_the_manual_compares_the_formulas_with_the_measurements(simulate):
-    rows = re.findall(r"(?m)^\| `(\w+)` \| `(\w+)`(?: at (\d+) Gbit/s)? \| `(\w+)` \| (\d+) \| (.*) \|$",
-                      (ROOT / "configs/README.md").read_text())
+    rows = re.findall(
+        r"(?m)^\| `(\w+)` \| `(\w+)`(?: at (\d+) Gbit/s)? \| `(\w+)` \| (\d+) \| (.*) \|$",
+        (ROOT / "configs/README.md").read_text(),
+    )
     assert {row[0] for row in rows} == set(SHIPPED)
     for name, formula, gbps, collective, ranks, cells in rows:
         result, _ = simulate(clusters=[formula], ranks=[int(ranks)], **{"bandwidths_gbps": [int(gbps)]} if gbps else {})
         cost = next(iter(result["profiles"].values()))[collective]
         cost = cost.get("variants", {}).get("isolated", cost)
         points = points_of((ROOT / f"configs/clusters/{name}.yaml").read_text())[collective, int(ranks)]
-        ratios = {round(size * (int(ranks) if collective == "all_gather" else 1) / MIB, 2):
-                  min(line["a_ns"] + line["b_ns_per_byte"] * size for line in cost.get("lines", [cost])) / ns
-                  for size, ns in points.items()}
+        ratios = {
+            round(size * (int(ranks) if collective == "all_gather" else 1) / MIB, 2): min(
+                line["a_ns"] + line["b_ns_per_byte"] * size for line in cost.get("lines", [cost])
+            )
+            / ns
+            for size, ns in points.items()
+        }
         assert cells.split(" | ") == [f"{ratios[mib]:.2f}" if mib in ratios else "-" for mib in (1, 32, 1024)]
 
 

@@ -33,8 +33,14 @@ def test_a_ranking_that_nobody_reads_still_names_its_result(program, make_config
     reader, writer = os.pipe()
     os.close(reader)
     with open(writer, "w") as closed:
-        done = subprocess.run([program.path, "run", make_config(ranks=[1]), "--out", tmp_path], stdout=closed,
-                              stderr=subprocess.PIPE, text=True, timeout=120, check=False)
+        done = subprocess.run(
+            [program.path, "run", make_config(ranks=[1]), "--out", tmp_path],
+            stdout=closed,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=120,
+            check=False,
+        )
     assert done.returncode == 3 and f"is in {tmp_path}/result.json" in done.stderr
     assert result_of(tmp_path)["complete"]
 

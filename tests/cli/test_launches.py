@@ -26,8 +26,10 @@ def test_the_intervals_of_three_launches_are_those_between_them(program: Any, ma
     assert done.returncode == 0 and "3 launches together" in done.stdout, done.stderr
     pooled = json.loads((tmp_path / "launches.json").read_text())
     assert pooled["results"] == [f"launch-{number}/result.json" for number in (1, 2, 3)]
-    medians = [[case["summary"]["median_ns"] for case in result_of(tmp_path / f"launch-{number}")["cases"]]
-               for number in (1, 2, 3)]
+    medians = [
+        [case["summary"]["median_ns"] for case in result_of(tmp_path / f"launch-{number}")["cases"]]
+        for number in (1, 2, 3)
+    ]
     logs = [math.log(launch[2] / launch[1]) for launch in medians]
     middle, margin = statistics.mean(logs), STUDENT_2 * statistics.stdev(logs) / math.sqrt(3)
     (ranking,) = pooled["verdict"]["rankings"]
@@ -35,7 +37,8 @@ def test_the_intervals_of_three_launches_are_those_between_them(program: Any, ma
     assert (pooled["verdict"]["basis"], ranking["baseline"]) == ("launches", 1)
     assert wfbp["step_ns"] == pytest.approx(statistics.geometric_mean(launch[2] for launch in medians))
     assert [1 + wfbp["change"][key] for key in ("low", "value", "high")] == pytest.approx(
-        [math.exp(middle + side * margin) for side in (-1, 0, 1)], rel=1e-4)
+        [math.exp(middle + side * margin) for side in (-1, 0, 1)], rel=1e-4
+    )
     assert program.json("rank", tmp_path, "--json") == pooled
 
 
@@ -87,22 +90,34 @@ def edit_last(stored: Path, path: tuple[Any, ...], value: object) -> None:
     (stored / "launch-3/result.json").write_text(json.dumps(document))
 
 
-@pytest.mark.parametrize(("path", "value", "said"), [
-    (("setup", "networks", 0), "another", "the model"), (("setup", "machines", 0, "processor"), "another", "the CPU"),
-    (("environment", "mergewise", "version"), "9.9", "the version of Mergewise"),
-    (("config", "accumulation"), 4, "`accumulation`")])
-def test_a_stranger_is_refused_with_its_first_difference(program: Any, stored: Path, path: tuple[Any, ...],
-                                                         value: object, said: str) -> None:
+@pytest.mark.parametrize(
+    ("path", "value", "said"),
+    [
+        (("setup", "networks", 0), "another", "the model"),
+        (("setup", "machines", 0, "processor"), "another", "the CPU"),
+        (("environment", "mergewise", "version"), "9.9", "the version of Mergewise"),
+        (("config", "accumulation"), 4, "`accumulation`"),
+    ],
+)
+def test_a_stranger_is_refused_with_its_first_difference(
+    program: Any, stored: Path, path: tuple[Any, ...], value: object, said: str
+) -> None:
     edit_last(stored, path, value)
     done = program.run("rank", stored)
     assert done.returncode == 2 and said in done.stderr and "launch-3" in done.stderr, done.stderr
 
 
-@pytest.mark.parametrize(("path", "value", "note"), [
-    (("environment", "host", "name"), "another", ""), (("complete",), False, "launch-3 is not finished"),
-    (("cases", 1, "status"), "failed", "launch-3")])
-def test_other_launches_are_pooled_with_a_note(program: Any, stored: Path, path: tuple[Any, ...], value: object,
-                                               note: str) -> None:
+@pytest.mark.parametrize(
+    ("path", "value", "note"),
+    [
+        (("environment", "host", "name"), "another", ""),
+        (("complete",), False, "launch-3 is not finished"),
+        (("cases", 1, "status"), "failed", "launch-3"),
+    ],
+)
+def test_other_launches_are_pooled_with_a_note(
+    program: Any, stored: Path, path: tuple[Any, ...], value: object, note: str
+) -> None:
     edit_last(stored, path, value)
     program.run("rank", stored)
     pooled = json.loads((stored / "launches.json").read_text())
@@ -110,14 +125,24 @@ def test_other_launches_are_pooled_with_a_note(program: Any, stored: Path, path:
     assert note in page_of(stored / "launches.json")
 
 
-@pytest.mark.parametrize(("ranks_per_host", "kib", "usual_ms", "last_ms", "is_pooled"), [
-    ([2], 43, 0.3, 1.4, True), ([2], 43, 0.3, 8, True), ([2], 43, 3, 30, False),
-    ([2], 8192, 1, 3.9, True), ([2], 8192, 1, 4.1, False),
-    ([1, 1], 43, 0.3, 1.1, True), ([1, 1], 43, 0.3, 1.4, False),
-    ([1, 1], 8192, 10, 14, True), ([1, 1], 8192, 10, 16, False), ([1, 1], 8192, 10, 6, False)])
-def test_another_network_is_refused_but_a_busy_host_is_not(program: Any, stored: Path, ranks_per_host: list[int],
-                                                           kib: int, usual_ms: float, last_ms: float,
-                                                           is_pooled: bool) -> None:
+@pytest.mark.parametrize(
+    ("ranks_per_host", "kib", "usual_ms", "last_ms", "is_pooled"),
+    [
+        ([2], 43, 0.3, 1.4, True),
+        ([2], 43, 0.3, 8, True),
+        ([2], 43, 3, 30, False),
+        ([2], 8192, 1, 3.9, True),
+        ([2], 8192, 1, 4.1, False),
+        ([1, 1], 43, 0.3, 1.1, True),
+        ([1, 1], 43, 0.3, 1.4, False),
+        ([1, 1], 8192, 10, 14, True),
+        ([1, 1], 8192, 10, 16, False),
+        ([1, 1], 8192, 10, 6, False),
+    ],
+)
+def test_another_network_is_refused_but_a_busy_host_is_not(
+    program: Any, stored: Path, ranks_per_host: list[int], kib: int, usual_ms: float, last_ms: float, is_pooled: bool
+) -> None:
     for number, ms in enumerate((usual_ms, usual_ms, last_ms), 1):
         document = result_of(stored / f"launch-{number}")
         document["setup"]["ranks_per_host"] = ranks_per_host

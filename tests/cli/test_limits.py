@@ -9,8 +9,12 @@ from processes import result_of
 
 
 def with_limit(program, limit: str, *arguments: object) -> subprocess.CompletedProcess:
-    return subprocess.run(["sh", "-c", f'ulimit {limit} && exec "$@"', "sh", program.path, *map(str, arguments)],
-                          capture_output=True, text=True, timeout=120)
+    return subprocess.run(
+        ["sh", "-c", f'ulimit {limit} && exec "$@"', "sh", program.path, *map(str, arguments)],
+        capture_output=True,
+        text=True,
+        timeout=120,
+    )
 
 
 def test_a_config_starts_no_more_local_ranks_than_the_option(program, make_config, tmp_path):
@@ -34,12 +38,24 @@ def test_a_hard_limit_of_open_files_is_named_to_all_ranks(program):
 @pytest.mark.parametrize("strategy", ["single", pytest.param("dear", marks=pytest.mark.nightly)])
 def test_timelines_do_not_grow_with_accumulation(program, make_config, tmp_path, strategy):
     cost = {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}
-    (tmp_path / "p.json").write_text(json.dumps(
-        {"schema": "mergewise/profile/1", "name": "p", "forward_ns": 1000, "accumulation": 500, "ranks": 2,
-         "tensors": [{"name": "t", "bytes": 400, "backward_ns": 2000}],
-         "all_reduce": cost, "reduce_scatter": cost, "all_gather": cost}))
-    config = make_config(workloads=[{"profile": "p.json"}], accumulation=500, strategies=[strategy],
-                         iterations={"block": 1, "max": 2})
+    (tmp_path / "p.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "p",
+                "forward_ns": 1000,
+                "accumulation": 500,
+                "ranks": 2,
+                "tensors": [{"name": "t", "bytes": 400, "backward_ns": 2000}],
+                "all_reduce": cost,
+                "reduce_scatter": cost,
+                "all_gather": cost,
+            }
+        )
+    )
+    config = make_config(
+        workloads=[{"profile": "p.json"}], accumulation=500, strategies=[strategy], iterations={"block": 1, "max": 2}
+    )
     done = program.run("run", config, "--out", tmp_path / "out")
     assert done.returncode == 0, done.stderr
     (case,) = result_of(tmp_path / "out")["cases"]

@@ -16,8 +16,12 @@ LLAMA = "--model llama_3_8b --sequence-length 2048 --gpu h100 --gpus-per-node 8 
 @pytest.fixture
 def simulate(program, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    return lambda flags: program.json("simulate", *flags.split(), "--json",
-                                      *(["--strategy", "ddp"] * ("--model" in flags and "--strategy" not in flags)))
+    return lambda flags: program.json(
+        "simulate",
+        *flags.split(),
+        "--json",
+        *(["--strategy", "ddp"] * ("--model" in flags and "--strategy" not in flags)),
+    )
 
 
 def profile(result):
@@ -33,21 +37,25 @@ def step_ms(result, which="baseline", index=0):
     return setting["candidates"][setting[which]]["step_ns"] / 1e6
 
 
-@pytest.mark.parametrize(("flags", "latency_us", "gbps", "slowdown"), [
-    ("--nodes 2 --network-gbps 100", 9.6, 100, 0.3),
-    ("--nodes 2 --network-gbps 100 --transport TCP", 30.3, 30, 0.7),
-    ("--nodes 2 --network-gbps 3000mbps --network-latency-us 1ms", 1000, 0.94 * 3, 0.07),
-    ("--nodes 2 --network-gbps 50 --transport rdma", 9.6, 50, 0.3),
-    ("--nodes 2 --cluster infiniband_100g --transport tcp", 30.3, 30, 0.7),
-    ("--nodes 2 --cluster old.yaml", 20, 50, 0.7),
-    ("--nodes 2 --cluster tcp.yaml", 30.3, 30, 0.7),
-    ("--ranks 2 --cluster host.yaml", 5.7, 48, 0.7),
-    ("--ranks 2 --gpu rtx4090", 5.7, 48, 0.7),
-    ("--ranks 2 --gpu rtx4090 --node-gbps 10GBps", 5.7, 80, 0.7),
-    ("--ranks 2 --gpu rtx4090 --node-link pcie", 5.7, 192, 0.3),
-    ("--ranks 2 --gpu v100 --node-link pcie", 5.7, 96, 0.3),
-    ("--ranks 2 --cluster a100_nvlink --node-link host", 5.7, 48, 0.7),
-    ("--ranks 2 --gpu a100", 3.4, 1880, 0.3)])
+@pytest.mark.parametrize(
+    ("flags", "latency_us", "gbps", "slowdown"),
+    [
+        ("--nodes 2 --network-gbps 100", 9.6, 100, 0.3),
+        ("--nodes 2 --network-gbps 100 --transport TCP", 30.3, 30, 0.7),
+        ("--nodes 2 --network-gbps 3000mbps --network-latency-us 1ms", 1000, 0.94 * 3, 0.07),
+        ("--nodes 2 --network-gbps 50 --transport rdma", 9.6, 50, 0.3),
+        ("--nodes 2 --cluster infiniband_100g --transport tcp", 30.3, 30, 0.7),
+        ("--nodes 2 --cluster old.yaml", 20, 50, 0.7),
+        ("--nodes 2 --cluster tcp.yaml", 30.3, 30, 0.7),
+        ("--ranks 2 --cluster host.yaml", 5.7, 48, 0.7),
+        ("--ranks 2 --gpu rtx4090", 5.7, 48, 0.7),
+        ("--ranks 2 --gpu rtx4090 --node-gbps 10GBps", 5.7, 80, 0.7),
+        ("--ranks 2 --gpu rtx4090 --node-link pcie", 5.7, 192, 0.3),
+        ("--ranks 2 --gpu v100 --node-link pcie", 5.7, 96, 0.3),
+        ("--ranks 2 --cluster a100_nvlink --node-link host", 5.7, 48, 0.7),
+        ("--ranks 2 --gpu a100", 3.4, 1880, 0.3),
+    ],
+)
 def test_the_kind_gives_the_latency_the_rate_and_the_slowdown(simulate, flags, latency_us, gbps, slowdown):
     Path("old.yaml").write_text("network: {gbps: 50, alpha_us: 20}\n")
     Path("tcp.yaml").write_text("transport: tcp\nnetwork: {gbps: 200}\n")
@@ -72,11 +80,15 @@ def test_a_stored_profile_predicts_the_same(simulate, program):
     assert plan["compute_ns"] + plan["slowdown_ns"] + plan["exposed_ns"] == pytest.approx(plan["iteration_ns"])
 
 
-@pytest.mark.parametrize(("line", "slowdown"), [
-    ("", 0.7), ("includes_slowdown: true", 0), ("source: a trace, with communication beside it", 0)])
+@pytest.mark.parametrize(
+    ("line", "slowdown"),
+    [("", 0.7), ("includes_slowdown: true", 0), ("source: a trace, with communication beside it", 0)],
+)
 def test_traced_layer_times_are_not_slowed_down_twice(simulate, line, slowdown):
-    Path("m.yaml").write_text("schema: mergewise/model/1\nname: m\nforward_ms: 1\n"
-                              f"tensors: [{{name: w, shape: [64], backward_ms: 1}}]\n{line}\n")
+    Path("m.yaml").write_text(
+        "schema: mergewise/model/1\nname: m\nforward_ms: 1\n"
+        f"tensors: [{{name: w, shape: [64], backward_ms: 1}}]\n{line}\n"
+    )
     assert profile(simulate("--model m.yaml --gpu rtx4090 --ranks 2")).get("slowdown", 0) == slowdown
 
 
@@ -92,11 +104,20 @@ def test_the_gain_on_the_other_kind_is_what_its_flag_gives(simulate):
     assert re.search(r"RDMA in place of TCP would save [56]\.", notes)
 
 
-@pytest.mark.parametrize("job", [
-    GEFORCE, GEFORCE + "--option bucket_cap_mb=200 --accumulation 2 ", GEFORCE + "--compressor int8 ",
-    NODES, NODES + "--network-gbps 10,25 ", VGG + "--cluster aws_p4d --nodes 2 ",
-    VGG + "--cluster mg_wfbp_ethernet_10g --ranks 8 ", LLAMA + "--strategy fsdp,ddp ",
-    LLAMA + "--strategy fsdp,ddp --nodes 2 --framework trainer "])
+@pytest.mark.parametrize(
+    "job",
+    [
+        GEFORCE,
+        GEFORCE + "--option bucket_cap_mb=200 --accumulation 2 ",
+        GEFORCE + "--compressor int8 ",
+        NODES,
+        NODES + "--network-gbps 10,25 ",
+        VGG + "--cluster aws_p4d --nodes 2 ",
+        VGG + "--cluster mg_wfbp_ethernet_10g --ranks 8 ",
+        LLAMA + "--strategy fsdp,ddp ",
+        LLAMA + "--strategy fsdp,ddp --nodes 2 --framework trainer ",
+    ],
+)
 @pytest.mark.parametrize("compute", ["", "--compute-ms 0.3s"])
 def test_the_baseline_takes_the_measured_step(simulate, job, compute):
     result = simulate(job + "--step-ms 900 " + compute)
@@ -141,9 +162,16 @@ def test_the_advice_for_another_framework_keeps_the_warning(program, simulate):
     assert again["doubt"] == advice(result)["doubt"] != ""
 
 
-@pytest.mark.parametrize(("flags", "words"), [
-    ("--step-ms 100 --compute-ms 110", "shorter than its compute"), ("--node-gbps 5GB", "5GBps"),
-    ("--node-link usb", "host"), ("--step-ms 0", "--step-ms"), ("--compute-ms nan", "compute")])
+@pytest.mark.parametrize(
+    ("flags", "words"),
+    [
+        ("--step-ms 100 --compute-ms 110", "shorter than its compute"),
+        ("--node-gbps 5GB", "5GBps"),
+        ("--node-link usb", "host"),
+        ("--step-ms 0", "--step-ms"),
+        ("--compute-ms nan", "compute"),
+    ],
+)
 def test_bad_values_are_named(program, flags, words):
     done = program.run("simulate", *(GEFORCE + flags).split())
     assert done.returncode == 2 and words in done.stderr, done.stderr

@@ -38,7 +38,8 @@ def test_a_rank_is_connected_to_rank_0_and_its_two_neighbours(program: Any, long
 
 
 def test_ranks_meet_where_their_launcher_says(program: Any, make_config: Callable[..., Path], tmp_path: Path) -> None:
-    done = program.run("run", make_config(strategies=["single"]), "--out", tmp_path / "out",
-                       "--rendezvous", "file:/dev/null/nowhere")
+    done = program.run(
+        "run", make_config(strategies=["single"]), "--out", tmp_path / "out", "--rendezvous", "file:/dev/null/nowhere"
+    )
     assert done.returncode == 0, done.stderr
     assert result_of(tmp_path / "out")["cases"][0]["ranks"] == 2

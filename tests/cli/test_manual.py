@@ -46,8 +46,7 @@ REQUIRED: dict[str, dict[str, Any]] = {
     "workloads": {"model": "resnet50", "batch": 1},
     "link": {"a_us": 1, "gbps": 1},
 }
-NEEDED_BESIDE = {"link.follows_batch": {"min_backward": "100ms"},
-                 "min_latency": {"min_backward": "100ms"}}
+NEEDED_BESIDE = {"link.follows_batch": {"min_backward": "100ms"}, "min_latency": {"min_backward": "100ms"}}
 # With this option a rank under a launcher stops after the last check of its config, before it measures or connects.
 ONLY_CHECK = ("--rank", 0, "--world-size", 4, "--launches", 2)
 ALL_CHECKS_PASSED = "--launches starts the ranks anew"
@@ -142,9 +141,14 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
             found[key] = as_documented(value)
     defaults = {key: row["default"] for key, row in KEYS.items() if row["default"].startswith("`")}
     assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == {
-        "search": "`replay`", "compute.convolutions": "`cudnn`", "compute.compressors": "`real`",
-        "link.only_on_one_host": "`false`", "link.follows_batch": "`false`",
-        "ratio_of": "`uncompressed`", **found}  # A result omits these defaults.
+        "search": "`replay`",
+        "compute.convolutions": "`cudnn`",
+        "compute.compressors": "`real`",
+        "link.only_on_one_host": "`false`",
+        "link.follows_batch": "`false`",
+        "ratio_of": "`uncompressed`",
+        **found,
+    }  # A result omits these defaults.
 
 
 def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:
@@ -153,8 +157,11 @@ def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:
     An emulated link rejects a change of any key but `max_ctas` and `merge`. `buffers: copy` rejects a change of
     `merge`. The default of `max_ctas` is not checked.
     """
-    defaults = ", ".join(f"{key.removeprefix('nccl.')}: {row['default'].strip('`')}"
-                         for key, row in KEYS.items() if key.startswith("nccl."))
+    defaults = ", ".join(
+        f"{key.removeprefix('nccl.')}: {row['default'].strip('`')}"
+        for key, row in KEYS.items()
+        if key.startswith("nccl.")
+    )
     config = {**config_with("link.ranks", 2), "device": "cuda", "collective": "nccl", "buffers": "copy"}
     assert refusal(config, f"nccl: {{{defaults}}}") == refusal(config) != refusal(config, "nccl: {min_ctas: 1}")
 
@@ -204,17 +211,24 @@ def test_the_exit_codes_are_those_of_the_help(program: Program) -> None:
 def test_the_diagram_of_buckets_shows_the_planners_times(program: Program, tmp_path: Path) -> None:
     labels = re.findall(r">([^<]+)</text>", (ROOT / "docs/images/buckets.svg").read_text())
     backward, latency, transfer = (int(label.split()[-2]) * 10**6 for label in labels if ": " in label)
-    (tmp_path / "toy.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "toy", "forward_ns": 0,
-        "tensors": [{"name": f"t{index}", "bytes": transfer, "backward_ns": backward} for index in range(6)],
-        "all_reduce": {"model": "linear", "a_ns": latency, "b_ns_per_byte": 1}}))
+    (tmp_path / "toy.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "toy",
+                "forward_ns": 0,
+                "tensors": [{"name": f"t{index}", "bytes": transfer, "backward_ns": backward} for index in range(6)],
+                "all_reduce": {"model": "linear", "a_ns": latency, "b_ns_per_byte": 1},
+            }
+        )
+    )
     planned = []
     for strategy in ("wfbp", "single", "optimal"):
         done = program.run("plan", "--profile", tmp_path / "toy.json", "--strategy", strategy, "--json")
         plan = json.loads(done.stdout)
         planned += [", ".join(map(str, range(begin + 1, end + 1))) for begin, end in pairwise([0, *plan["groups"]])]
         planned.append(f"{plan['iteration_ns'] / 1e6:g} ms")
-    assert [label for label in labels[labels.index("one bucket per tensor"):] if label[0].isdigit()] == planned
+    assert [label for label in labels[labels.index("one bucket per tensor") :] if label[0].isdigit()] == planned
 
 
 @pytest.mark.parametrize("page", ["README.md", "docs/advice.md", "docs/troubleshooting.md"])

@@ -34,8 +34,9 @@ def test_a_file_here_goes_first_and_is_named_once(program, make_config, tmp_path
     assert result_of(tmp_path / "out/small")["name"] == "small"
 
 
-@pytest.mark.parametrize(("name", "said"), [
-    ("quickstrt", "did you mean 'quickstart'"), ("./quickstart", "cannot open")])
+@pytest.mark.parametrize(
+    ("name", "said"), [("quickstrt", "did you mean 'quickstart'"), ("./quickstart", "cannot open")]
+)
 def test_other_names_are_refused(program, name, said):
     done = program.run("run", name)
     assert done.returncode == 2 and said in done.stderr

@@ -36,29 +36,49 @@ def check_agreement(file: Path, *skipped: str) -> None:
     assert any(len(ranking.rows) > 1 for ranking in stored.rankings)
     skipped += ("hidden", "compression_ns", "latency_ns")  # These stand beside a score, and rank nothing.
     assert comparable(with_numbered_labels(derived), skipped, False) == comparable(
-        with_numbered_labels(stored), skipped, True)
+        with_numbered_labels(stored), skipped, True
+    )
 
 
-@pytest.mark.parametrize("keys", [
-    {"strategies": ["ddp", "wfbp", "single", "optimal", "robust", "dear"], "compressors": ["none", "topk"]},
-    {"strategies": ["ddp", {"ddp": {"cap_bytes": ["1MiB", "9MiB"]}}, "priority"], "ranks": [2, 8],
-     "workloads": [{"model": "resnet18", "batch": 32, "comm_ratio": [0.5, 2]}]},
-    {"strategies": ["wfbp", "single", "mg_wfbp"], "bandwidths_gbps": [1, 10, 100]},
-    {"strategies": ["ddp", "fsdp", "deepspeed"], "clusters": ["h100_nvlink"],
-     "workloads": [{"model": "llama_3_8b", "batch": 1, "sequence_length": 512}]}],
-    ids=["compressors", "ratios", "no baseline", "memory"])
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"strategies": ["ddp", "wfbp", "single", "optimal", "robust", "dear"], "compressors": ["none", "topk"]},
+        {
+            "strategies": ["ddp", {"ddp": {"cap_bytes": ["1MiB", "9MiB"]}}, "priority"],
+            "ranks": [2, 8],
+            "workloads": [{"model": "resnet18", "batch": 32, "comm_ratio": [0.5, 2]}],
+        },
+        {"strategies": ["wfbp", "single", "mg_wfbp"], "bandwidths_gbps": [1, 10, 100]},
+        {
+            "strategies": ["ddp", "fsdp", "deepspeed"],
+            "clusters": ["h100_nvlink"],
+            "workloads": [{"model": "llama_3_8b", "batch": 1, "sequence_length": 512}],
+        },
+    ],
+    ids=["compressors", "ratios", "no baseline", "memory"],
+)
 def test_a_simulation_is_ranked_as_the_binary_ranks_it(program: Any, tmp_path: Path, keys: dict[str, Any]) -> None:
-    config = {"name": "c", "workloads": [{"model": "resnet18", "batch": 32}], "clusters": ["ethernet_10g"],
-              "ranks": [8]}
+    config = {
+        "name": "c",
+        "workloads": [{"model": "resnet18", "batch": 32}],
+        "clusters": ["ethernet_10g"],
+        "ranks": [8],
+    }
     (tmp_path / "c.json").write_text(json.dumps(config | keys))
     assert program.run("simulate", tmp_path / "c.json", "--no-report", "-o", tmp_path).returncode == 0
     check_agreement(tmp_path / "result.json")
 
 
 def test_a_run_and_its_launches_are_ranked_as_the_binary_ranks_them(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(tensors=[(40000, 2)] * 4, strategies=["ddp", "wfbp", "single", "dear"],
-                         link={"a_us": 1000, "gbps": 0.2}, iterations={"block": 1, "max": 10})
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        tensors=[(40000, 2)] * 4,
+        strategies=["ddp", "wfbp", "single", "dear"],
+        link={"a_us": 1000, "gbps": 0.2},
+        iterations={"block": 1, "max": 10},
+    )
     assert program.run("run", config, "--launches", 2, "--no-report", "-o", tmp_path).returncode == 0
     check_agreement(tmp_path / "launches.json")
     # An older result stores no interval between two cases of one plan.

@@ -22,6 +22,7 @@ def ask(program, tmp_path, monkeypatch):
         done = program.run(command, *line.split(), *more, "--json")
         assert done.returncode == 0, done.stderr
         return json.loads(done.stdout)
+
     return answer
 
 
@@ -38,13 +39,27 @@ def test_flags_a_config_and_a_stored_result_give_one_answer(ask, tmp_path, seed)
     pick = random.Random(seed).choice
     model, accumulation, gbps = pick(["gpt2", "resnet18"]), pick([1, 4]), pick([10, 100])
     strategy, checkpointing, step = pick(["ddp", "fsdp"]), pick([False, True]), pick([0, 900])
-    flags = (f"--model {model} --batch 8 --gpu A100-PCIE-40GB --nodes 2 --gpus-per-node 2 --network-gbps {gbps} "
-             f"--accumulation {accumulation} --strategy {strategy}")
+    flags = (
+        f"--model {model} --batch 8 --gpu A100-PCIE-40GB --nodes 2 --gpus-per-node 2 --network-gbps {gbps} "
+        f"--accumulation {accumulation} --strategy {strategy}"
+    )
     flags += " --checkpointing" * checkpointing + f" --step-ms {step}" * bool(step)
-    (tmp_path / "job.json").write_text(json.dumps(
-        {"name": "job", "workloads": [{"model": model, "batch": 8}], "accelerators": ["A100-PCIE-40GB"], "ranks": 4,
-         "hardware": {"gpus_per_node": 2}, "bandwidths_gbps": [gbps], "accumulation": accumulation,
-         "strategies": [strategy], "checkpointing": checkpointing, "measured": {"step_ms": step} if step else {}}))
+    (tmp_path / "job.json").write_text(
+        json.dumps(
+            {
+                "name": "job",
+                "workloads": [{"model": model, "batch": 8}],
+                "accelerators": ["A100-PCIE-40GB"],
+                "ranks": 4,
+                "hardware": {"gpus_per_node": 2},
+                "bandwidths_gbps": [gbps],
+                "accumulation": accumulation,
+                "strategies": [strategy],
+                "checkpointing": checkpointing,
+                "measured": {"step_ms": step} if step else {},
+            }
+        )
+    )
     direct, configured = (first(ask(f"{job} --framework trainer")) for job in (flags, "job.json"))
     for key in ("job", "candidates", "advised", "headline", "code"):
         assert direct[key] == configured[key]
@@ -53,11 +68,20 @@ def test_flags_a_config_and_a_stored_result_give_one_answer(ask, tmp_path, seed)
     assert not step or ms(direct) == pytest.approx(step, rel=0.02)
 
 
-@pytest.mark.parametrize(("flags", "parallelism", "checkpointing"), [
-    ("", "ddp", False), ("--strategy fsdp", "fsdp", False), ("--option checkpointing=true", "fsdp", True),
-    ("--strategy ddp --option checkpointing=true", "ddp", True), ("--checkpointing", "ddp", True),
-    ("--strategy ddp --option shard_ranks=2", "ddp", False), ("--gpu-memory 16", "fsdp", False),
-    ("--gpu-memory 16 --strategy ddp", "ddp", False), ("--gpu-memory 16 --option bucket_cap_mb=50", "ddp", False)])
+@pytest.mark.parametrize(
+    ("flags", "parallelism", "checkpointing"),
+    [
+        ("", "ddp", False),
+        ("--strategy fsdp", "fsdp", False),
+        ("--option checkpointing=true", "fsdp", True),
+        ("--strategy ddp --option checkpointing=true", "ddp", True),
+        ("--checkpointing", "ddp", True),
+        ("--strategy ddp --option shard_ranks=2", "ddp", False),
+        ("--gpu-memory 16", "fsdp", False),
+        ("--gpu-memory 16 --strategy ddp", "ddp", False),
+        ("--gpu-memory 16 --option bucket_cap_mb=50", "ddp", False),
+    ],
+)
 def test_the_present_setting_is_the_baseline(ask, flags, parallelism, checkpointing):
     advice = first(ask(f"{LLAMA} {flags}"))
     job, baseline = advice["job"], advice["candidates"][advice["baseline"]]
@@ -73,8 +97,9 @@ def test_a_stated_ddp_that_does_not_fit_is_advised_to_shard_or_told_what_would_f
     assert (measured["outcome"], measured["job"]["present"]) == ("undecided", "DDP's default")
 
 
-@pytest.mark.parametrize(("option", "sync"), [("", "last"), ("--option shard_ranks=2", "last"),
-                                              ("--option sync=always", "always")])
+@pytest.mark.parametrize(
+    ("option", "sync"), [("", "last"), ("--option shard_ranks=2", "last"), ("--option sync=always", "always")]
+)
 def test_the_case_of_fsdp_is_the_present_setting_in_the_framework(ask, option, sync):
     result = ask(f"{LLAMA} --accumulation 4 --strategy fsdp {option} --framework trainer --step-ms 2000")
     advice = first(result)
@@ -86,7 +111,8 @@ def test_the_case_of_fsdp_is_the_present_setting_in_the_framework(ask, option, s
 def test_a_planned_setting_is_not_taken_for_the_measured_one(ask):
     default, capped, single = (
         ask(f"{TWO_NODES} --step-ms 400 --compute-ms 150 --strategy {planned}", command="plan")["iteration_ns"] / 1e6
-        for planned in ("ddp", "ddp --option bucket_cap_mb=500", "single"))
+        for planned in ("ddp", "ddp --option bucket_cap_mb=500", "single")
+    )
     assert default == pytest.approx(400) and capped == pytest.approx(single, rel=0.01) and single > 410
 
 
@@ -98,19 +124,27 @@ def test_ddp_and_fsdp_repeat_the_same_work_for_checkpoints(ask):
 
 @pytest.mark.parametrize("framework", ["pytorch", "trainer", "accelerate", "lightning"])
 def test_large_activations_get_ddp_with_checkpointing(ask, framework):
-    advice = first(ask("--model gpt2 --batch 64 --arithmetic bf16 --gpu rtx4090 --loss chunked --ranks 2 "
-                       f"--compressor none --framework {framework}"))
+    advice = first(
+        ask(
+            "--model gpt2 --batch 64 --arithmetic bf16 --gpu rtx4090 --loss chunked --ranks 2 "
+            f"--compressor none --framework {framework}"
+        )
+    )
     assert advice["outcome"] == "ddp" and "checkpointing_enable" in advice["code"]
     compile(advice["code"], "advice", "exec")
 
 
-@pytest.mark.parametrize(("flags", "step", "words"), [
-    (f"{BERT} --ranks 8", 5000, ["loader", "Peer-to-peer", "--compute-ms"]),
-    (f"{TWO_NODES} --network-gbps 200 --accumulation 2 --compute-ms 200", 3000, ["transport", "no_sync"]),
-    (f"{TWO_NODES} --network-gbps 1 --compute-ms 100", 110, ["short"]),
-    (f"{TWO_NODES} --network-gbps 1", 20, ["short"]),
-    (f"{BERT} --ranks 4 --node-gbps 1000 --compute-ms 100", 200, ["long"]),
-    (f"{BERT} --ranks 4 --compute-ms 0.1", 8, ["peak"])])
+@pytest.mark.parametrize(
+    ("flags", "step", "words"),
+    [
+        (f"{BERT} --ranks 8", 5000, ["loader", "Peer-to-peer", "--compute-ms"]),
+        (f"{TWO_NODES} --network-gbps 200 --accumulation 2 --compute-ms 200", 3000, ["transport", "no_sync"]),
+        (f"{TWO_NODES} --network-gbps 1 --compute-ms 100", 110, ["short"]),
+        (f"{TWO_NODES} --network-gbps 1", 20, ["short"]),
+        (f"{BERT} --ranks 4 --node-gbps 1000 --compute-ms 100", 200, ["long"]),
+        (f"{BERT} --ranks 4 --compute-ms 0.1", 8, ["peak"]),
+    ],
+)
 def test_implausible_times_get_causes_and_no_code(ask, flags, step, words):
     advice = first(ask(f"{flags} --step-ms {step}"))
     assert (advice["outcome"], advice["advised"], advice["code"]) == ("undecided", None, "")
@@ -130,11 +164,15 @@ def test_a_healthy_job_with_noisy_times_is_decided(ask, seed):
     assert ms(advice) == pytest.approx(step, rel=0.02) and ms(advice, "advised") <= ms(advice)
 
 
-@pytest.mark.parametrize("flags", [
-    "--model gpt2 --batch 8 --gpu t4 --ranks 1 --framework trainer",
-    "--model gpt2 --cluster mg_wfbp_ethernet_10g --ranks 8 --option shard_ranks=2",
-    f"--model {TINY} --gpu h100 --nodes 2 --network-gbps 0.01 --strategy fsdp --accumulation 4",
-    f"{LLAMA} --option reshard_after_backward=false --accumulation 4 --framework lightning"])
+@pytest.mark.parametrize(
+    "flags",
+    [
+        "--model gpt2 --batch 8 --gpu t4 --ranks 1 --framework trainer",
+        "--model gpt2 --cluster mg_wfbp_ethernet_10g --ranks 8 --option shard_ranks=2",
+        f"--model {TINY} --gpu h100 --nodes 2 --network-gbps 0.01 --strategy fsdp --accumulation 4",
+        f"{LLAMA} --option reshard_after_backward=false --accumulation 4 --framework lightning",
+    ],
+)
 def test_an_unusual_sharded_job_gets_an_answer(ask, flags):
     assert first(ask(flags))["headline"]
     assert ms(first(ask(f"{flags} --step-ms 3000"))) == pytest.approx(3000, rel=0.02)
@@ -177,10 +215,15 @@ def test_a_fitted_rate_is_printed_once(program, tmp_path, monkeypatch, command):
 
 
 def test_a_config_is_told_what_each_of_its_jobs_assumes(ask, tmp_path):
-    workloads = [{"model": "gpt2", "batch": 2, "sequence_length": 64},
-                 {"model": "bert_base", "batch": 2, "arithmetic": "fp16"}]
-    (tmp_path / "jobs.json").write_text(json.dumps(
-        {"name": "jobs", "workloads": workloads, "clusters": ["ethernet_10g"], "ranks": 2, "strategies": ["ddp"]}))
+    workloads = [
+        {"model": "gpt2", "batch": 2, "sequence_length": 64},
+        {"model": "bert_base", "batch": 2, "arithmetic": "fp16"},
+    ]
+    (tmp_path / "jobs.json").write_text(
+        json.dumps(
+            {"name": "jobs", "workloads": workloads, "clusters": ["ethernet_10g"], "ranks": 2, "strategies": ["ddp"]}
+        )
+    )
     gpt2, bert = ask("jobs.json -o stored")["advice"]["settings"]
     assert set(gpt2["job"]["assumed"]) ^ set(bert["job"]["assumed"]) == {"arithmetic", "sequence_length"}
     assert "`arithmetic: fp32`" in gpt2["assumptions"] and "`sequence_length: 128`" in bert["assumptions"]
@@ -214,8 +257,10 @@ def test_the_row_of_accumulation_is_what_following_it_gives(ask):
 
 @pytest.mark.parametrize("hardware", ["--gpu v100 --nodes 16", "--gpu rtx4090 --nodes 2 --gpus-per-node 4"])
 def test_a_faster_network_is_never_slower(ask, hardware):
-    cases = ask(f"--model densenet121 --batch 64 {hardware} --network-gbps 2,5,10,25,100 --transport tcp "
-                "--strategy wfbp,ddp,dear,fsdp --compressor none")["cases"]
+    cases = ask(
+        f"--model densenet121 --batch 64 {hardware} --network-gbps 2,5,10,25,100 --transport tcp "
+        "--strategy wfbp,ddp,dear,fsdp --compressor none"
+    )["cases"]
     for index in range(4):
         steps = [round(case["predicted_ns"]) for case in cases[index::4]]
         assert steps == sorted(steps, reverse=True)
@@ -244,9 +289,17 @@ def test_a_thousands_separator_is_not_silently_a_list(ask, program):
     assert "write 8192" in program.run("simulate", *job.split(), "8,192").stderr
 
 
-@pytest.mark.parametrize(("name", "ids"), [
-    ("NVIDIA H100 NVL", ["h100_nvl"]), ("NVIDIA L40", ["l40"]), ("NVIDIA GeForce RTX 2080 Ti", ["rtx2080ti"]),
-    ("NVIDIA GeForce RTX 3090 Ti", ["rtx3090"]), ("NVIDIA RTX A6000", ["a6000"]), ("AMD MI300X", [])])
+@pytest.mark.parametrize(
+    ("name", "ids"),
+    [
+        ("NVIDIA H100 NVL", ["h100_nvl"]),
+        ("NVIDIA L40", ["l40"]),
+        ("NVIDIA GeForce RTX 2080 Ti", ["rtx2080ti"]),
+        ("NVIDIA GeForce RTX 3090 Ti", ["rtx3090"]),
+        ("NVIDIA RTX A6000", ["a6000"]),
+        ("AMD MI300X", []),
+    ],
+)
 def test_names_of_gpus(ask, name, ids):
     assert [gpu["id"] for gpu in ask("gpus --gpu", name, command="list").get("accelerators", [])] == ids
 

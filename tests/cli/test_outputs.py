@@ -11,20 +11,25 @@ import pytest
 from processes import ROOT, end, lines_until, result_of
 
 
-@pytest.mark.parametrize(("source", "command"), [
-    ("tests/golden/planner/edge_ddp_cap.json", "plan --strategy wfbp --profile link.json --output result.json"),
-    ("configs/models/tiny.yaml", "calibrate --file link.yaml --out result.json"),
-    ("configs/models/tiny.yaml", "recommend --file link.yaml --out ."),
-    ("configs/quickstart.yaml", "run link.yaml --out ."),
-    ("configs/simulate.yaml", "simulate link.yaml --out ."),
-    ("tests/golden/old_results/d3b4bf1/result.json", "html link.json -o result.json")])
+@pytest.mark.parametrize(
+    ("source", "command"),
+    [
+        ("tests/golden/planner/edge_ddp_cap.json", "plan --strategy wfbp --profile link.json --output result.json"),
+        ("configs/models/tiny.yaml", "calibrate --file link.yaml --out result.json"),
+        ("configs/models/tiny.yaml", "recommend --file link.yaml --out ."),
+        ("configs/quickstart.yaml", "run link.yaml --out ."),
+        ("configs/simulate.yaml", "simulate link.yaml --out ."),
+        ("tests/golden/old_results/d3b4bf1/result.json", "html link.json -o result.json"),
+    ],
+)
 def test_an_output_never_replaces_its_input(program, tmp_path, monkeypatch, source, command):
     shutil.copy(ROOT / source, tmp_path / "result.json")
     (tmp_path / f"link{(ROOT / source).suffix}").symlink_to("result.json")
     monkeypatch.setenv("PYTHONPATH", str(ROOT / "reports"))
     start = [sys.executable, "-m", "mergewise_report"] if command.startswith("html") else [program.path]
-    done = subprocess.run([*start, *command.split()], cwd=tmp_path, capture_output=True, text=True, timeout=60,
-                          check=False)
+    done = subprocess.run(
+        [*start, *command.split()], cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False
+    )
     assert done.returncode == 2 and "is the file to read" in done.stderr, done.stderr
     assert (tmp_path / "result.json").read_bytes() == (ROOT / source).read_bytes()
 
@@ -40,7 +45,8 @@ def test_an_older_result_is_kept_unless_it_has_the_same_config(program, make_con
         assert len(list(tmp_path.glob("trace*.json"))) == len(expected)
         assert ("Older: " in done.stdout) == (name != "a")
     (tmp_path / "d.yaml").write_text(
-        "{name: d, workloads: [{file: a.model.yaml}], strategies: [single], clusters: [ethernet_10g], ranks: [2]}")
+        "{name: d, workloads: [{file: a.model.yaml}], strategies: [single], clusters: [ethernet_10g], ranks: [2]}"
+    )
     program.run("simulate", tmp_path / "d.yaml", "--out", tmp_path)
     assert names_in(tmp_path) == ["a", "b", "c", "d"]
 

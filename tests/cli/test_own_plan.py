@@ -17,15 +17,24 @@ def test_groups_by_count_and_by_name_become_cases(program, make_config, tmp_path
         config.write_text(json.dumps(kept | {"clusters": ["ethernet_10g"]}))
     result = program.json(command, config, "--out", tmp_path, "--format", "json")
     assert [(case["status"], case["options"], case["plan"]["groups"]) for case in result["cases"]] == [
-        ("ok", {"file": "a.json", "unit": "tensor"}, [1, 3]), ("ok", {"file": "b.yaml", "unit": "tensor"}, [2, 3])]
+        ("ok", {"file": "a.json", "unit": "tensor"}, [1, 3]),
+        ("ok", {"file": "b.yaml", "unit": "tensor"}, [2, 3]),
+    ]
     config.write_text(json.dumps(result["config"]))
     assert "plan file=b.yaml" in program.run(command, config, "--out", tmp_path).stdout
 
 
-@pytest.mark.parametrize(("plan", "said"), [
-    ("groups: [1, 2]", "expected all 3"), ("groups: [2, 1]", "more than the 2 before"), ("groups: [4]", "at most"),
-    ("groups: [[t1, t0, t2]]", "expected 't0'"), ("{groups: [3], tensors: [a, b, c]}", "expected 't0'"),
-    ("{groups: [3], sends: []}", "name its strategy")])
+@pytest.mark.parametrize(
+    ("plan", "said"),
+    [
+        ("groups: [1, 2]", "expected all 3"),
+        ("groups: [2, 1]", "more than the 2 before"),
+        ("groups: [4]", "at most"),
+        ("groups: [[t1, t0, t2]]", "expected 't0'"),
+        ("{groups: [3], tensors: [a, b, c]}", "expected 't0'"),
+        ("{groups: [3], sends: []}", "name its strategy"),
+    ],
+)
 def test_a_plan_that_does_not_fit_is_refused_before_any_rank_starts(program, make_config, tmp_path, plan, said):
     (tmp_path / "p.yaml").write_text(plan)
     done = program.run("run", make_config(strategies=[{"plan": "p.yaml"}]), "--out", tmp_path)

@@ -33,12 +33,19 @@ def step(setting, key):
     return setting["candidates"][setting[key]]["step_ns"]
 
 
-@pytest.mark.parametrize(("stated", "pattern", "option"), [
-    ("megatron", r"--ddp-bucket-size (\d+) --overlap-grad-reduce$", "bucket_size={}"),
-    ("megatron --option distributed_optimizer=true", r"--ddp-bucket-size (\d+) .*--overlap-param-gather",
-     "bucket_size={}"),
-    ("deepspeed", r'"reduce_bucket_size": (\d+)', "reduce_bucket_size={}"),
-    ("horovod --option fusion_bytes=1GiB", r"HOROVOD_CYCLE_TIME=([\d.]+)\n.*THRESHOLD=1073741824", "cycle_ns={}ms")])
+@pytest.mark.parametrize(
+    ("stated", "pattern", "option"),
+    [
+        ("megatron", r"--ddp-bucket-size (\d+) --overlap-grad-reduce$", "bucket_size={}"),
+        (
+            "megatron --option distributed_optimizer=true",
+            r"--ddp-bucket-size (\d+) .*--overlap-param-gather",
+            "bucket_size={}",
+        ),
+        ("deepspeed", r'"reduce_bucket_size": (\d+)', "reduce_bucket_size={}"),
+        ("horovod --option fusion_bytes=1GiB", r"HOROVOD_CYCLE_TIME=([\d.]+)\n.*THRESHOLD=1073741824", "cycle_ns={}ms"),
+    ],
+)
 def test_the_frameworks_settings_give_the_promised_step(program, stated, pattern, option):
     slow_cycle = " --option cycle_ns=100ms" if "horovod" in stated else ""
     cases, setting = simulated(program, f"{JOB} --strategy {stated}{slow_cycle}")
@@ -68,13 +75,16 @@ def test_a_list_of_an_option_begins_with_the_present_value(program):
 def test_an_option_goes_to_the_strategy_that_has_it_and_batches_are_jobs(program):
     cases, _ = simulated(program, JOB.replace("64", "16,64") + " --strategy ddp,horovod --option cycle_ns=2ms")
     assert [(case["workload"]["batch"], case["options"].get("cycle_ns")) for case in cases] == [
-        (batch, cycle) for batch in (16, 64) for cycle in (None, 2_000_000)]
+        (batch, cycle) for batch in (16, 64) for cycle in (None, 2_000_000)
+    ]
 
 
 def test_strategy_and_option_change_only_the_strategies_of_a_config(program):
     cases, _ = simulated(program, "standard --model resnet18 --strategy ddp,horovod --option cycle_ns=2ms")
     assert [(case["strategy"], case["options"].get("cycle_ns")) for case in cases] == [
-        ("ddp", None), ("horovod", 2_000_000)] * 3
+        ("ddp", None),
+        ("horovod", 2_000_000),
+    ] * 3
 
 
 def test_horovods_export_has_the_tuned_cycle(program):
@@ -86,8 +96,11 @@ def test_horovods_export_has_the_tuned_cycle(program):
 
 
 def test_one_compressor_gives_no_verdict_on_the_others(program):
-    text = run(program, "simulate --model vgg16 --batch 64 --gpu v100 --nodes 8 --gpus-per-node 8 --network-gbps 25 "
-                        "--compressor ef_signsgd").stdout
+    text = run(
+        program,
+        "simulate --model vgg16 --batch 64 --gpu v100 --nodes 8 --gpus-per-node 8 --network-gbps 25 "
+        "--compressor ef_signsgd",
+    ).stdout
     assert "Nothing is worth a change" not in text and "Only the named compressors were compared" in text
 
 
@@ -96,16 +109,21 @@ def test_run_says_when_another_gpu_stands_in(program):
     assert "layer times of a100" in done.stderr
 
 
-@pytest.mark.parametrize(("command", "said"), [
-    ("run --model resnet18 --gpu v100,a100 --dry-run", "names several GPUs"),
-    ("run --model resnet18 --bucket-size 5", "--bucket-cap-mb"),
-    (f"simulate {JOB} --bucket-size 5", "--bucket-cap-mb"),
-    ("run quickstart --runs 3", "--launches"),
-    ("run unet.yaml", "--model"),
-    ("run resnet50", "write --model resnet50")])
+@pytest.mark.parametrize(
+    ("command", "said"),
+    [
+        ("run --model resnet18 --gpu v100,a100 --dry-run", "names several GPUs"),
+        ("run --model resnet18 --bucket-size 5", "--bucket-cap-mb"),
+        (f"simulate {JOB} --bucket-size 5", "--bucket-cap-mb"),
+        ("run quickstart --runs 3", "--launches"),
+        ("run unet.yaml", "--model"),
+        ("run resnet50", "write --model resnet50"),
+    ],
+)
 def test_a_wrong_word_is_answered_with_the_right_one(program, command, said):
     Path("unet.yaml").write_text(
-        "schema: mergewise/model/1\nname: unet\ntensors: [{name: a, bytes: 4, backward_us: 1}]\n")
+        "schema: mergewise/model/1\nname: unet\ntensors: [{name: a, bytes: 4, backward_us: 1}]\n"
+    )
     assert said in run(program, command, 2).stderr
 
 
@@ -129,9 +147,15 @@ def test_horovods_conclusion_has_the_step_with_a_stated_compressor(program):
     assert f"With the lossy fp16, your setting takes {case['predicted_ns'] / 1e6:.0f} ms" in setting["headline"]
 
 
-@pytest.mark.parametrize(("flags", "dtype"), [
-    ("--arithmetic bf16", "bf16"), ("--arithmetic fp16", "fp16"), ("--arithmetic fp32", "fp32"),
-    ("--arithmetic bf16 --grad-dtype fp32", "fp32")])
+@pytest.mark.parametrize(
+    ("flags", "dtype"),
+    [
+        ("--arithmetic bf16", "bf16"),
+        ("--arithmetic fp16", "fp16"),
+        ("--arithmetic fp32", "fp32"),
+        ("--arithmetic bf16 --grad-dtype fp32", "fp32"),
+    ],
+)
 def test_deepspeed_reduces_in_the_type_of_its_arithmetic(program, flags, dtype):
     job = f"{JOB.replace('v100', 'a100')} {flags} --strategy deepspeed"
     (case,), _ = simulated(program, job)

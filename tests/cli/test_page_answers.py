@@ -21,8 +21,13 @@ def simulated(program, folder, **config):
 
 @pytest.mark.slow
 def test_the_advice_covers_a_compressor_that_a_strategy_lacks(program, tmp_path):
-    text = simulated(program, tmp_path, strategies=["ddp", "dear"], compressors=["none", "topk"],
-                     compressor_costs={"topk": {"compress": LINE, "decompress": LINE}})
+    text = simulated(
+        program,
+        tmp_path,
+        strategies=["ddp", "dear"],
+        compressors=["none", "topk"],
+        compressor_costs={"topk": {"compress": LINE, "decompress": LINE}},
+    )
     assert re.search(r"topk [^%]* ms \d+ \d+ % -8\d\.\d % lossy", text) and "in every case" not in text
     assert "Without compression, dear is" in text and "Gb/s" not in text
 
@@ -35,8 +40,14 @@ def test_strategies_that_make_one_plan_are_known_as_such(program, tmp_path):
 
 @pytest.mark.nightly
 def test_a_map_has_no_number_that_counts_strategies_unexplained(program, tmp_path):
-    text = simulated(program, tmp_path, workloads=[{"model": "resnet50", "batch": 64}], bandwidths_gbps=[25, 30],
-                     strategies=["wfbp", "single", "ddp", "horovod", "mg_wfbp", "mergecomp", "tuned"], ranks=[8, 16])
+    text = simulated(
+        program,
+        tmp_path,
+        workloads=[{"model": "resnet50", "batch": 64}],
+        bandwidths_gbps=[25, 30],
+        strategies=["wfbp", "single", "ddp", "horovod", "mg_wfbp", "mergecomp", "tuned"],
+        ranks=[8, 16],
+    )
     assert re.search(r"Who wins where.{0,330}In pale cells.* and \d more ", text)
     assert not re.search(r"\b[A-Z]{3} \+\d", text)
 

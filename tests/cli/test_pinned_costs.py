@@ -10,8 +10,21 @@ def test_a_measured_profile_pins_the_costs(program, make_config, tmp_path, monke
     (tmp_path / "small.model.yaml").rename("it's mine.yaml")
     said = program.run("run", config).stdout
     assert "calibrated in this run; an all-reduce on 2 ranks" in said
-    done = program.run("calibrate", "--file", "it's mine.yaml", "--ranks", 2, "--variants", "back_to_back",
-                       "--out", "profile.json", "--largest", "1KiB", "--collectives", "all_reduce")
+    done = program.run(
+        "calibrate",
+        "--file",
+        "it's mine.yaml",
+        "--ranks",
+        2,
+        "--variants",
+        "back_to_back",
+        "--out",
+        "profile.json",
+        "--largest",
+        "1KiB",
+        "--collectives",
+        "all_reduce",
+    )
     assert [line.split()[0] for line in done.stdout.splitlines()[-3:]] == ["Verdict:", "Profile:", "Record:"]
     said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}])).stdout
     assert "pinned by the profile" in said and "calibrate" not in said

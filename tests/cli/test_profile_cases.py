@@ -10,10 +10,16 @@ def line(a_ns):
     return {"model": "linear", "a_ns": a_ns, "b_ns_per_byte": 1}
 
 
-PROFILE = {"schema": "mergewise/profile/1", "name": "p", "forward_ns": 1e5, "ranks": 2,
-           "tensors": [{"name": f"t{i}", "bytes": 4000, "backward_ns": 1e4} for i in range(8)],
-           "all_reduce": line(2e4), "all_gather": line(1e4),
-           "compressors": {"topk": {"compress": line(3e3), "decompress": line(2e3)}}}
+PROFILE = {
+    "schema": "mergewise/profile/1",
+    "name": "p",
+    "forward_ns": 1e5,
+    "ranks": 2,
+    "tensors": [{"name": f"t{i}", "bytes": 4000, "backward_ns": 1e4} for i in range(8)],
+    "all_reduce": line(2e4),
+    "all_gather": line(1e4),
+    "compressors": {"topk": {"compress": line(3e3), "decompress": line(2e3)}},
+}
 CAPS = {"options": {"cap_bytes": 8000, "first_cap_bytes": 8000}}
 TOPK = {"compressor": "topk", "density": 0.25, "compressor_options": {"messages": 2}}
 
@@ -32,18 +38,23 @@ def outcome(program, folder, command, profiles, **keys):
 
 
 @pytest.mark.parametrize("command", ["run", "simulate"])
-@pytest.mark.parametrize(("keys", "flags"), [
-    ({}, []),
-    ({"compressors": ["none"]}, ["--compressor", "none"]),
-    ({"compressors": ["topk"]}, ["--compressor", "topk"]),
-    ({"strategies": [{"ddp": {"cap_bytes": 16000}}]}, ["--option", "cap_bytes=16000"])])
+@pytest.mark.parametrize(
+    ("keys", "flags"),
+    [
+        ({}, []),
+        ({"compressors": ["none"]}, ["--compressor", "none"]),
+        ({"compressors": ["topk"]}, ["--compressor", "topk"]),
+        ({"strategies": [{"ddp": {"cap_bytes": 16000}}]}, ["--option", "cap_bytes=16000"]),
+    ],
+)
 def test_each_profile_gives_the_plan_and_prediction_of_plan(program, tmp_path, command, keys, flags):
     profiles = [{}, CAPS, TOPK, {"update": line(1e3)}, {"pack": line(2e3), "unpack": line(4e3)}]
     cases, _ = outcome(program, tmp_path, command, profiles, **keys)
     assert len(cases) == len(profiles)
     for index, case in enumerate(cases):
-        plan = program.json("plan", "--profile", tmp_path / f"{index}.json", "--strategy", "ddp", *flags,
-                            "--format", "json")
+        plan = program.json(
+            "plan", "--profile", tmp_path / f"{index}.json", "--strategy", "ddp", *flags, "--format", "json"
+        )
         assert case["plan"]["groups"] == plan["groups"]
         assert case["predicted_ns"] == pytest.approx(plan["iteration_ns"]), profiles[index]
 

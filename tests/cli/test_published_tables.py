@@ -7,12 +7,23 @@ from pathlib import Path
 import pytest
 
 CLEAN = "model,batch_size,network,method,gpus,samples_per_s\n" + "".join(
-    f"ResNet-50,64,10GbE with TCP/IP,{method},{gpus},{rate}\n" for method, gpus, rate in
-    [("BSP-A2A", 1, 240.5), ("BSP-A2A", 8, 1200.5), ("WFBP-A2A", 8, 1400.5), ("MG-WFBP", 8, 1500.5)])
-FORMS = {"quotes": re.sub(r"[^,\n]+", r'"\g<0>"', CLEAN), "tabs": CLEAN.replace(",", "\t"),
-         "german": CLEAN.replace(",", ";").replace(".", ","), "remarks": CLEAN.replace("\n", ',"a,\n""b"""\r\n'),
-         "comma at the end": CLEAN.replace("\n", ",\n"), "title": f"Our rates; all, of them\n,,,\n{CLEAN},,,,,\n",
-         "capitals": CLEAN.replace("model,batch_size", "Model,Batch Size").replace("MG-WFBP", "mg-wfbp")}
+    f"ResNet-50,64,10GbE with TCP/IP,{method},{gpus},{rate}\n"
+    for method, gpus, rate in [
+        ("BSP-A2A", 1, 240.5),
+        ("BSP-A2A", 8, 1200.5),
+        ("WFBP-A2A", 8, 1400.5),
+        ("MG-WFBP", 8, 1500.5),
+    ]
+)
+FORMS = {
+    "quotes": re.sub(r"[^,\n]+", r'"\g<0>"', CLEAN),
+    "tabs": CLEAN.replace(",", "\t"),
+    "german": CLEAN.replace(",", ";").replace(".", ","),
+    "remarks": CLEAN.replace("\n", ',"a,\n""b"""\r\n'),
+    "comma at the end": CLEAN.replace("\n", ",\n"),
+    "title": f"Our rates; all, of them\n,,,\n{CLEAN},,,,,\n",
+    "capitals": CLEAN.replace("model,batch_size", "Model,Batch Size").replace("MG-WFBP", "mg-wfbp"),
+}
 
 # The numbers are made up. The layout is that of ddl-benchmarks.
 MARKDOWN = """# Results
@@ -35,8 +46,9 @@ def clone(folder, text=MARKDOWN):
 
 
 def tables(program, folder):
-    return program.json("reproduce", "ddl_benchmarks", "--reference", folder, "--no-report",
-                        "--format", "json")["papers"][0]["tables"]
+    return program.json("reproduce", "ddl_benchmarks", "--reference", folder, "--no-report", "--format", "json")[
+        "papers"
+    ][0]["tables"]
 
 
 def reproduce(program, folder, text):
@@ -81,11 +93,16 @@ def test_the_printed_commands_lead_to_the_result(program, tmp_path, monkeypatch,
     assert done.returncode == 0 and "of 2 of 2 rows" in done.stdout
 
 
-@pytest.mark.parametrize(("text", "said"), [
-    (MARKDOWN.partition("00.000 +- 8")[0], "7:1: the row does not fit"),
-    (MARKDOWN.replace("+- 1.25", "+- x"), "5:70: 'x', expected a number"),
-    (MARKDOWN.replace("8 GPUs", "2 nodes"), "3:45: '2 nodes', expected a whole number"),
-    ("# Results\n", "1:1: there is no table")], ids=["cut", "cell", "heading", "no table"])
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (MARKDOWN.partition("00.000 +- 8")[0], "7:1: the row does not fit"),
+        (MARKDOWN.replace("+- 1.25", "+- x"), "5:70: 'x', expected a number"),
+        (MARKDOWN.replace("8 GPUs", "2 nodes"), "3:45: '2 nodes', expected a whole number"),
+        ("# Results\n", "1:1: there is no table"),
+    ],
+    ids=["cut", "cell", "heading", "no table"],
+)
 def test_a_damaged_clone_is_refused_with_its_place(program, tmp_path, text, said):
     done = program.run("reproduce", "ddl_benchmarks", "--reference", clone(tmp_path, text))
     assert done.returncode == 2 and f"README.md:{said}" in done.stderr

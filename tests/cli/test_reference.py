@@ -22,15 +22,26 @@ from schemas import SCHEMAS, validator
 if TYPE_CHECKING:
     from conftest import Program
 
-SHIPPED = {"config": "configs/*.yaml", "cluster": "configs/clusters/*.yaml", "model": "configs/models/*.yaml",
-           "accelerator": "configs/accelerators/*.yaml", "profile": "configs/profiles/*.json"}
+SHIPPED = {
+    "config": "configs/*.yaml",
+    "cluster": "configs/clusters/*.yaml",
+    "model": "configs/models/*.yaml",
+    "accelerator": "configs/accelerators/*.yaml",
+    "profile": "configs/profiles/*.json",
+}
 # Variables that tell where programs and libraries are. They are no settings of Mergewise.
 SEARCH_PATHS = {"PATH", "PYTHONPATH", "HOME"}
 
 
 def reference(program: Program, root: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([sys.executable, root / "ci/reference.py", *arguments], capture_output=True, text=True,
-                          env={**os.environ, "MERGEWISE_PROGRAM": str(program.path)}, timeout=300, check=False)
+    return subprocess.run(
+        [sys.executable, root / "ci/reference.py", *arguments],
+        capture_output=True,
+        text=True,
+        env={**os.environ, "MERGEWISE_PROGRAM": str(program.path)},
+        timeout=300,
+        check=False,
+    )
 
 
 @pytest.mark.slow
@@ -115,18 +126,36 @@ def maps_in(value: object, schema: dict[str, Any], root: dict[str, Any]) -> Iter
             yield from maps_in(value[key], known[key], root)
 
 
-@pytest.mark.parametrize(("name", "file", "maps"), [("cluster", "clusters/a100_measured.yaml", 3),
-                                                    ("accelerator", "accelerators/a100.yaml", 4),
-                                                    ("model", "models/tiny.yaml", 4)])
-def test_a_schema_has_exactly_the_keys_of_its_parser(program: Program, tmp_path: Path, name: str, file: str,
-                                                     maps: int) -> None:
+@pytest.mark.parametrize(
+    ("name", "file", "maps"),
+    [
+        ("cluster", "clusters/a100_measured.yaml", 3),
+        ("accelerator", "accelerators/a100.yaml", 4),
+        ("model", "models/tiny.yaml", 4),
+    ],
+)
+def test_a_schema_has_exactly_the_keys_of_its_parser(
+    program: Program, tmp_path: Path, name: str, file: str, maps: int
+) -> None:
     document = yaml.safe_load((ROOT / "configs" / file).read_text())
     copy = tmp_path / Path(file).name
     config = tmp_path / "config.yaml"
-    config.write_text(json.dumps({"name": "keys", "workloads": [{"model": "resnet18", "batch": 1}],
-                                  "strategies": ["single"], "ranks": [8], "clusters": [str(copy)]}))
-    command = {"cluster": ("simulate", config, "--out", tmp_path / "out"), "model": ("describe", copy),
-               "accelerator": ("describe", "resnet18", "--accelerator", copy)}[name]
+    config.write_text(
+        json.dumps(
+            {
+                "name": "keys",
+                "workloads": [{"model": "resnet18", "batch": 1}],
+                "strategies": ["single"],
+                "ranks": [8],
+                "clusters": [str(copy)],
+            }
+        )
+    )
+    command = {
+        "cluster": ("simulate", config, "--out", tmp_path / "out"),
+        "model": ("describe", copy),
+        "accelerator": ("describe", "resnet18", "--accelerator", copy),
+    }[name]
     kinds = {frozenset(keys): value for value, keys in maps_in(document, SCHEMAS[name], SCHEMAS[name])}
     assert len(kinds) == maps
     for keys, value in kinds.items():
@@ -137,16 +166,28 @@ def test_a_schema_has_exactly_the_keys_of_its_parser(program: Program, tmp_path:
 
 
 def sources(*directories: str) -> str:
-    files = (file for directory in directories for file in (ROOT / directory).rglob("*")
-             if file.suffix in (".cpp", ".hpp", ".cu", ".py", ".sh") and file != Path(__file__))
+    files = (
+        file
+        for directory in directories
+        for file in (ROOT / directory).rglob("*")
+        if file.suffix in (".cpp", ".hpp", ".cu", ".py", ".sh") and file != Path(__file__)
+    )
     return "\n".join(file.read_text(encoding="utf-8") for file in files)
 
 
 def test_the_variables_are_those_of_the_sources() -> None:
     variables = SCHEMAS["environment"]["properties"]
-    product = sources("bench", "kernels", "workloads", "python/mergewise", "python/mergewise_cli",
-                      "python/mergewise_export", "python/mergewise_torch", "reports/mergewise_report",
-                      "reports/mergewise_track")
+    product = sources(
+        "bench",
+        "kernels",
+        "workloads",
+        "python/mergewise",
+        "python/mergewise_cli",
+        "python/mergewise_export",
+        "python/mergewise_torch",
+        "reports/mergewise_report",
+        "reports/mergewise_track",
+    )
     readers = r"getenv|environment|environment_variable|environ|environ\.get"
     read = set(re.findall(rf"(?:{readers})[(\[]['\"]([A-Z_0-9]+)['\"]", product))
     read |= set(re.findall(r'"(MERGEWISE_[A-Z_0-9]+)"', product))
@@ -155,6 +196,7 @@ def test_the_variables_are_those_of_the_sources() -> None:
     assert read - SEARCH_PATHS == documented
     tools = sources("ci", "tests/support", "tests/browser")
     words = {True: set(re.findall(r"[A-Z][A-Z_0-9]+", tools)), False: set(re.findall(r"[A-Z][A-Z_0-9]+", product))}
-    unread = [name for name, entry in variables.items()
-              if not fnmatch.filter(words[entry["x-group"] == "development"], name)]
+    unread = [
+        name for name, entry in variables.items() if not fnmatch.filter(words[entry["x-group"] == "development"], name)
+    ]
     assert unread == []

@@ -18,8 +18,10 @@ def in_its_directory(tmp_path, monkeypatch):
 
 
 def planned(result, *more):
-    return [[case.get(key) for key in ("strategy", "options", "compressor", "ranks", "status", "plan", *more)]
-            for case in result["cases"]]
+    return [
+        [case.get(key) for key in ("strategy", "options", "compressor", "ranks", "status", "plan", *more)]
+        for case in result["cases"]
+    ]
 
 
 def refusal(program, *arguments):
@@ -31,8 +33,13 @@ def refusal(program, *arguments):
 @pytest.mark.sanitized
 def test_the_printed_command_repeats_every_plan_without_any_other_file(program, make_config):
     Path("own.yaml").write_text("groups: [2, 3]")
-    config = make_config(strategies=["horovod", {"dear": {"cap_bytes": 4000}}, "mergecomp", {"plan": "own.yaml"}],
-                         compressors=["none", {"topk": {"density": 0.1}}], ranks=[1, 2], buffers="copy", iterations=FEW)
+    config = make_config(
+        strategies=["horovod", {"dear": {"cap_bytes": 4000}}, "mergecomp", {"plan": "own.yaml"}],
+        compressors=["none", {"topk": {"density": 0.1}}],
+        ranks=[1, 2],
+        buffers="copy",
+        iterations=FEW,
+    )
     said = program.run("run", config, "-o", "it's mine").stdout
     (command,) = (shlex.split(line) for line in said.splitlines() if line.strip().startswith("mergewise run"))
     for file in Path().glob("*.yaml"):
@@ -50,8 +57,9 @@ def test_the_printed_command_repeats_every_plan_without_any_other_file(program, 
 
 def test_real_gemms_find_their_model_beside_the_result(program, make_config):
     shutil.copy(ROOT / "configs/models/tiny.yaml", "mine.yaml")
-    config = make_config(workloads=[{"file": "mine.yaml"}], compute={"mode": "gemm"}, strategies=["optimal"],
-                         iterations=FEW)
+    config = make_config(
+        workloads=[{"file": "mine.yaml"}], compute={"mode": "gemm"}, strategies=["optimal"], iterations=FEW
+    )
     first = program.json("run", config, "-o", "sent", "--json")
     text = Path("mine.yaml").read_text()
     Path("mine.yaml").unlink()
@@ -69,14 +77,23 @@ def test_real_gemms_find_their_model_beside_the_result(program, make_config):
 def test_what_would_be_another_run_is_refused(program, make_config):
     first = program.json("run", make_config(iterations=FEW), "-o", "launch-1", "--json")
     stored = Path("launch-1/result.json").read_bytes()
-    for flags, why in [(["-o", "launch-1"], "file to read"), (["-o", ".", "--launches", 2], "file to read"),
-                       (["--ranks", 3], "measured on 2 ranks"), (["--compressor", "topk"], "as it was measured"),
-                       (["--strategy", "dear"], "no cost of"), (["--strategy", "fsdp"], "cannot be replayed")]:
+    for flags, why in [
+        (["-o", "launch-1"], "file to read"),
+        (["-o", ".", "--launches", 2], "file to read"),
+        (["--ranks", 3], "measured on 2 ranks"),
+        (["--compressor", "topk"], "as it was measured"),
+        (["--strategy", "dear"], "no cost of"),
+        (["--strategy", "fsdp"], "cannot be replayed"),
+    ]:
         assert why in refusal(program, "launch-1/result.json", *flags)
     case = first["cases"][0]
-    for change, why in [({"simulated": True}, "simulation"), ({"cases": []}, "no cases"), ({"profiles": {}}, "damaged"),
-                        ({"cases": [case | {"spans": [], "plan": case["plan"] | {"groups": [9]}}]}, "plan"),
-                        ({"setup": first["setup"] | {"ranks_per_host": [1, 1]}}, "launcher")]:
+    for change, why in [
+        ({"simulated": True}, "simulation"),
+        ({"cases": []}, "no cases"),
+        ({"profiles": {}}, "damaged"),
+        ({"cases": [case | {"spans": [], "plan": case["plan"] | {"groups": [9]}}]}, "plan"),
+        ({"setup": first["setup"] | {"ranks_per_host": [1, 1]}}, "launcher"),
+    ]:
         Path("changed.json").write_text(json.dumps(first | change))
         assert why in refusal(program, "changed.json")
     assert Path("launch-1/result.json").read_bytes() == stored and not Path("out").exists()
@@ -108,12 +125,17 @@ def test_a_case_records_its_named_options_and_its_collectives(program, make_conf
 
 
 def test_a_strategy_is_added_with_the_stored_costs(program, make_config):
-    config = make_config(strategies=["ddp", "optimal"], compressors=["none", "topk"], iterations=FEW,
-                         strategies_by_compressor={"topk": ["ddp"]})
+    config = make_config(
+        strategies=["ddp", "optimal"],
+        compressors=["none", "topk"],
+        iterations=FEW,
+        strategies_by_compressor={"topk": ["ddp"]},
+    )
     first = program.json("run", config, "-o", "first", "--json")
     added = program.json("run", "first", "--strategy", "optimal,mg_wfbp", "-o", "added", "--json")
     assert [(case["compressor"], case["strategy"], case["status"]) for case in added["cases"]] == [
-        (compressor, strategy, "ok") for compressor in ("none", "topk") for strategy in ("ddp", "optimal", "mg_wfbp")]
+        (compressor, strategy, "ok") for compressor in ("none", "topk") for strategy in ("ddp", "optimal", "mg_wfbp")
+    ]
     assert (added["profiles"], added["calibrations"]) == (first["profiles"], [])
     for case in added["cases"][2::3]:
         Path("profile.json").write_text(json.dumps(first["profiles"][case["profile"]]))
@@ -130,18 +152,23 @@ def test_an_edit_that_names_something_without_a_case_is_refused(program, make_co
         Path("edited.json").write_text(json.dumps(first | {"config": config | changes}))
         return "edited.json"
 
-    for changes, name in [({"strategies": [*config["strategies"], "mg_wfbp"]}, "strategy 'mg_wfbp'"),
-                          ({"strategies": [*config["strategies"], "dear"]}, "strategy 'dear'"),
-                          ({"strategies": [*config["strategies"], "ddp"]}, "strategy 'ddp'"),
-                          ({"strategies": [{"ddp": {"cap_bytes": "4MiB"}}]}, "4MiB"),
-                          ({"strategies_by_compressor": {"none": ["wfbp"]}}, "strategy 'wfbp'"),
-                          ({"compressors": ["none", "topk"]}, "compressor 'topk'"),
-                          ({"workloads": [*config["workloads"], model]}, "resnet50"),
-                          ({"workloads": [model]}, "resnet50")]:
+    for changes, name in [
+        ({"strategies": [*config["strategies"], "mg_wfbp"]}, "strategy 'mg_wfbp'"),
+        ({"strategies": [*config["strategies"], "dear"]}, "strategy 'dear'"),
+        ({"strategies": [*config["strategies"], "ddp"]}, "strategy 'ddp'"),
+        ({"strategies": [{"ddp": {"cap_bytes": "4MiB"}}]}, "4MiB"),
+        ({"strategies_by_compressor": {"none": ["wfbp"]}}, "strategy 'wfbp'"),
+        ({"compressors": ["none", "topk"]}, "compressor 'topk'"),
+        ({"workloads": [*config["workloads"], model]}, "resnet50"),
+        ({"workloads": [model]}, "resnet50"),
+    ]:
         said = refusal(program, edited(**changes))
         assert name in said and "has no case" in said
-    again = program.json("run", edited(iterations={"block": 1, "max": 3, "target": 1e-9},
-                                       workloads=[{"file": "moved/small.model.yaml"}]), "--json")
+    again = program.json(
+        "run",
+        edited(iterations={"block": 1, "max": 3, "target": 1e-9}, workloads=[{"file": "moved/small.model.yaml"}]),
+        "--json",
+    )
     assert len(again["cases"][0]["samples_ns"]) == 3
 
 
@@ -187,10 +214,18 @@ def test_a_result_and_its_files_may_move(program, make_config, monkeypatch):
 
 
 def test_all_strategies_of_a_profile_can_be_repeated(program, make_config):
-    Path("profile.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "net", "ranks": 2, "forward_ns": 1000,
-        "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}],
-        "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
+    Path("profile.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "net",
+                "ranks": 2,
+                "forward_ns": 1000,
+                "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}],
+                "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1},
+            }
+        )
+    )
     config = make_config(workloads=[{"profile": "profile.json"}], strategies="all", iterations=FEW)
     first = program.json("run", config, "--json")
     assert "dear" in first["config"]["strategies"] and "dear" not in {case["strategy"] for case in first["cases"]}

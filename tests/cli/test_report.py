@@ -14,15 +14,23 @@ def folder(tmp_path, monkeypatch, make_config):
     monkeypatch.chdir(tmp_path)
     make_config(strategies=["single"])
     for name in ("a", "b"):
-        (tmp_path / f"{name}.yaml").write_text(f"{{name: {name}, workloads: [{{file: small.model.yaml}}], "
-                                               "strategies: [single], clusters: [ethernet_10g], ranks: [2]}")
+        (tmp_path / f"{name}.yaml").write_text(
+            f"{{name: {name}, workloads: [{{file: small.model.yaml}}], "
+            "strategies: [single], clusters: [ethernet_10g], ranks: [2]}"
+        )
 
 
-@pytest.mark.parametrize(("command", "page"), [
-    ("run small --out=-a;b", "-a;b/report.html"), ("simulate a", "out/a/report.html"),
-    ("recommend --file small.model.yaml --ranks 2", "out/recommend/report.html"),
-    ("reproduce omgs", "out/reproduce/report.html"), ("reproduce omgs --out o/", "o/report.html"),
-    ("reproduce omgs --out o.json", "o.report.html")])
+@pytest.mark.parametrize(
+    ("command", "page"),
+    [
+        ("run small --out=-a;b", "-a;b/report.html"),
+        ("simulate a", "out/a/report.html"),
+        ("recommend --file small.model.yaml --ranks 2", "out/recommend/report.html"),
+        ("reproduce omgs", "out/reproduce/report.html"),
+        ("reproduce omgs --out o/", "o/report.html"),
+        ("reproduce omgs --out o.json", "o.report.html"),
+    ],
+)
 def test_a_command_ends_with_the_path_of_its_report(program, tmp_path, command, page):
     done = program.run(*command.split(), MERGEWISE_REPORT="")
     assert done.returncode == 0, done.stderr
@@ -45,9 +53,15 @@ def test_an_older_report_goes_with_its_result(program, tmp_path):
     assert [page.stem for page in tmp_path.glob("o/*.html")] == [older.stem.replace("result", "report")]
 
 
-@pytest.mark.parametrize(("scripts", "said"), [
-    ({"bin": 'echo noise; echo >"$4"', "path": "exit 1"}, "Report: out/a/report.html"),
-    ({"path": 'echo >"$4"'}, "Report: out/a/report.html"), ({"path": "exit 1"}, "failed"), ({}, "pip install")])
+@pytest.mark.parametrize(
+    ("scripts", "said"),
+    [
+        ({"bin": 'echo noise; echo >"$4"', "path": "exit 1"}, "Report: out/a/report.html"),
+        ({"path": 'echo >"$4"'}, "Report: out/a/report.html"),
+        ({"path": "exit 1"}, "failed"),
+        ({}, "pip install"),
+    ],
+)
 def test_an_installed_program_looks_beside_itself_then_on_the_path(program, tmp_path, scripts, said):
     """Whatever it finds changes neither the exit code nor the JSON, and takes one line."""
     for name in ("bin", "path", "share/mergewise"):
@@ -57,8 +71,14 @@ def test_an_installed_program_looks_beside_itself_then_on_the_path(program, tmp_
     for name, body in scripts.items():
         (tmp_path / name / "mergewise-report").write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name / "mergewise-report").chmod(0o755)
-    done = subprocess.run(["bin/mergewise", "simulate", "a", "--format", "json"], env={"PATH": str(tmp_path / "path")},
-                          capture_output=True, text=True, timeout=60, check=True)
+    done = subprocess.run(
+        ["bin/mergewise", "simulate", "a", "--format", "json"],
+        env={"PATH": str(tmp_path / "path")},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=True,
+    )
     assert json.loads(done.stdout)["name"] == "a"
     (line,) = done.stderr.splitlines()
     assert said in line
@@ -68,8 +88,9 @@ def test_simulated_compression_that_sends_more_says_so(program, tmp_path):
     line = "{model: linear, a_ns: 1, b_ns_per_byte: 1}"
     more = f"{{compressor_costs: {{topk: {{compress: {line}, decompress: {line}}}}}, "
     (tmp_path / "a.yaml").write_text(more + (tmp_path / "a.yaml").read_text()[1:])
-    done = program.run("simulate", "a", "--compressor", "topk,density=0.6", "--compressor", "topk,density=0.4",
-                       MERGEWISE_REPORT="")
+    done = program.run(
+        "simulate", "a", "--compressor", "topk,density=0.6", "--compressor", "topk,density=0.4", MERGEWISE_REPORT=""
+    )
     assert done.stdout.count("sends more than none") == 1
     page = (tmp_path / "out/a/report.html").read_text()
     assert "0.6 sends more than no compression" in page and "0.4 sends more" not in page

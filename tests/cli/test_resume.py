@@ -16,10 +16,15 @@ from processes import ROOT, lines_until, ranks_of, result_of
 
 
 def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
-        program: Any, make_config: Callable[..., Path], tmp_path: Path) -> None:
+    program: Any, make_config: Callable[..., Path], tmp_path: Path
+) -> None:
     make_config("slow", tensors=[(4000, 40.0)])
-    config = make_config("quick", strategies=["single"], compressors=["none", "fp16"],
-                         workloads=[{"file": "quick.model.yaml"}, {"file": "slow.model.yaml"}])
+    config = make_config(
+        "quick",
+        strategies=["single"],
+        compressors=["none", "fp16"],
+        workloads=[{"file": "quick.model.yaml"}, {"file": "slow.model.yaml"}],
+    )
     out = tmp_path / "out"
     process = program.start("run", config, "--out", out, "--resume", SLURMD_NODENAME="n1")
     lines_until(process, "slow, 2 ranks: measuring")
@@ -36,8 +41,8 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
     rows = re.findall(r"(?m)^single .* %", table)
     assert len(rows) >= 2 and all(row in done.stdout for row in rows) and "2 ranks on n1" in done.stdout
     after = result_of(out)
-    assert after["complete"] and after["cases"][:len(finished)] == finished
-    assert [case["hosts"] for case in after["cases"][len(finished):]] == [["n2", "n2"]] * (4 - len(finished))
+    assert after["complete"] and after["cases"][: len(finished)] == finished
+    assert [case["hosts"] for case in after["cases"][len(finished) :]] == [["n2", "n2"]] * (4 - len(finished))
     assert [after[key] for key in ("started", "environment")] == [before[key] for key in ("started", "environment")]
     assert [run["kept_cases"] for run in after["resumed"]] == [len(finished)]
     schema = json.loads((ROOT / "docs/schema/result.schema.json").read_text())
@@ -54,10 +59,14 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
 @pytest.fixture(scope="module")
 def whole(program: Any, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("whole")
-    (folder / "model.yaml").write_text("{schema: mergewise/model/1, name: net, batch: 1, forward_ms: 1,"
-                                       " tensors: [{name: t, bytes: 400, backward_ms: 1}]}")
-    (folder / "config.yaml").write_text("{name: whole, workloads: [{file: model.yaml}], strategies: [single],"
-                                        " ranks: [1], iterations: {block: 2, max: 10}}")
+    (folder / "model.yaml").write_text(
+        "{schema: mergewise/model/1, name: net, batch: 1, forward_ms: 1,"
+        " tensors: [{name: t, bytes: 400, backward_ms: 1}]}"
+    )
+    (folder / "config.yaml").write_text(
+        "{name: whole, workloads: [{file: model.yaml}], strategies: [single],"
+        " ranks: [1], iterations: {block: 2, max: 10}}"
+    )
     assert program.run("run", folder / "config.yaml", "--out", folder).returncode == 0
     return folder
 
@@ -100,21 +109,31 @@ def test_a_kept_case_that_the_budget_cut_short_still_asks_for_more(program: Any,
     assert "on an idle machine with a larger --budget" in done.stdout, done.stderr
 
 
-@pytest.mark.parametrize(("key", "value", "words"), [
-    ("processor", "Z80", 'the CPU was "Z80"'), ("cores", 999, "the number of cores was 999"),
-    ("gpu", "V100", 'the GPU was "V100" and is now not set'), ("memory_bytes", 65536, "the memory in bytes was 65536"),
-    ("link_gbps", 25, "the network speed in Gbit/s was 25")])
+@pytest.mark.parametrize(
+    ("key", "value", "words"),
+    [
+        ("processor", "Z80", 'the CPU was "Z80"'),
+        ("cores", 999, "the number of cores was 999"),
+        ("gpu", "V100", 'the GPU was "V100" and is now not set'),
+        ("memory_bytes", 65536, "the memory in bytes was 65536"),
+        ("link_gbps", 25, "the network speed in Gbit/s was 25"),
+    ],
+)
 def test_another_kind_of_machine_is_refused(program: Any, folder: Path, key: str, value: object, words: str) -> None:
     change_machine(folder, key, lambda _: value)
     assert words in refusal(program, folder)
 
 
-@pytest.mark.parametrize(("file", "old", "new", "words"), [
-    ("config.yaml", "max: 10", "max: 12", "the config's `iterations.max` was 10 and is now 12"),
-    ("model.yaml", "backward_ms: 1", "backward_ms: 2", 'the model was "net (batch 1'),
-    ("result.json", '"schema"', "", "not a valid result"),
-    ("result.json", '"setup"', '"other"', "no `setup`"),
-    ("result.json", '"samples_ns"', '"other"', "it is damaged")])
+@pytest.mark.parametrize(
+    ("file", "old", "new", "words"),
+    [
+        ("config.yaml", "max: 10", "max: 12", "the config's `iterations.max` was 10 and is now 12"),
+        ("model.yaml", "backward_ms: 1", "backward_ms: 2", 'the model was "net (batch 1'),
+        ("result.json", '"schema"', "", "not a valid result"),
+        ("result.json", '"setup"', '"other"', "no `setup`"),
+        ("result.json", '"samples_ns"', '"other"', "it is damaged"),
+    ],
+)
 def test_a_changed_file_is_refused(program: Any, folder: Path, file: str, old: str, new: str, words: str) -> None:
     (folder / file).write_text((folder / file).read_text().replace(old, new))
     assert words in refusal(program, folder)

@@ -8,8 +8,11 @@ import pytest
 from processes import result_of
 
 JOB = ("--model", "resnet50", "--batch", 64, "--gpu", "v100", "--nodes", 2, "--network-gbps", 4)
-TUNED = [{"megatron": {"distributed_optimizer": True, "bucket_size": "tuned"}}, {"dear": {"cap_bytes": "Tuned"}},
-         {"horovod": {"cycle_ns": "tuned"}}]
+TUNED = [
+    {"megatron": {"distributed_optimizer": True, "bucket_size": "tuned"}},
+    {"dear": {"cap_bytes": "Tuned"}},
+    {"horovod": {"cycle_ns": "tuned"}},
+]
 
 
 @pytest.fixture(autouse=True)
@@ -27,14 +30,21 @@ def simulated(program, **keys):
 
 
 def test_a_tuned_case_records_its_value_and_keeps_its_name_over_jobs(program):
-    result = simulated(program, workloads=[{"model": model, "batch": 64} for model in ("resnet50", "densenet121")],
-                       strategies=["ddp", *TUNED, {"dear": {"cap_bytes": "25MiB"}}])
+    result = simulated(
+        program,
+        workloads=[{"model": model, "batch": 64} for model in ("resnet50", "densenet121")],
+        strategies=["ddp", *TUNED, {"dear": {"cap_bytes": "25MiB"}}],
+    )
     dear = [case for case in result["cases"] if case["options"].get("cap_bytes") == "tuned"]
     assert len({case["tuned"]["cap_bytes"] for case in dear}) == 2
     rows = {row["label"]: row for row in result["verdict"]["scores"][0]["rows"]}
     assert {label: row["needs"] for label, row in rows.items()} == {
-        "ddp": "ddp", "megatron": "other_runtime", "horovod": "other_runtime", "dear cap_bytes=tuned": "no_clipping",
-        "dear cap_bytes=25MiB": "no_clipping"}
+        "ddp": "ddp",
+        "megatron": "other_runtime",
+        "horovod": "other_runtime",
+        "dear cap_bytes=tuned": "no_clipping",
+        "dear cap_bytes=25MiB": "no_clipping",
+    }
     assert rows["dear cap_bytes=tuned"]["change"]["value"] < rows["dear cap_bytes=25MiB"]["change"]["value"]
 
 
@@ -49,12 +59,25 @@ def test_a_run_shows_the_values_and_a_repetition_keeps_them(program, make_config
 
 @pytest.mark.parametrize("model", ["gpt2", "bert_base", "resnet50"])
 def test_the_export_for_megatron_finds_the_tuned_size(program, model):
-    job = ("plan", "--model", model, "--batch", 8, "--cluster", "ethernet_10g", "--ranks", 8,
-           "--option", "distributed_optimizer=true")
+    job = (
+        "plan",
+        "--model",
+        model,
+        "--batch",
+        8,
+        "--cluster",
+        "ethernet_10g",
+        "--ranks",
+        8,
+        "--option",
+        "distributed_optimizer=true",
+    )
     plan = program.json(*job, "--strategy", "megatron", "--option", "bucket_size=tuned", "--json")
     assert program.json(*job, "--export", "megatron")["iteration_ns"] == pytest.approx(plan["iteration_ns"])
-    assert program.json(*job, "--export", "megatron", "--option", "bucket_size=tuned")["given"].items() >= plan[
-        "tuned"].items()
+    assert (
+        program.json(*job, "--export", "megatron", "--option", "bucket_size=tuned")["given"].items()
+        >= plan["tuned"].items()
+    )
 
 
 def test_horovod_follows_its_rule_for_nccl_on_described_gpus_only(program, make_config):
@@ -87,11 +110,27 @@ def test_robust_plans_where_the_optimum_is_out_of_reach_and_says_so(program):
     full = json.loads(Path("full.json").read_text())
     link = {"model": "linear", "a_ns": 5e5, "b_ns_per_byte": 2}
     sorting = {"model": "measured", "points": [[4 << k, 0.2188 * k * (1 << k)] for k in range(25)]}
-    Path("p.json").write_text(json.dumps({key: full[key] for key in ("schema", "name", "forward_ns", "tensors")} | {
-        "ranks": 2, "all_reduce": link, "all_gather": link,
-        "compressors": {"topk": {"compress": sorting, "decompress": link | {"a_ns": 0, "b_ns_per_byte": 0}}}}))
-    Path("s.yaml").write_text(json.dumps({"name": "s", "workloads": [{"profile": "p.json", "comm_ratio": 1}],
-                                          "strategies": ["tuned", "robust"], "compressors": ["topk"]}))
+    Path("p.json").write_text(
+        json.dumps(
+            {key: full[key] for key in ("schema", "name", "forward_ns", "tensors")}
+            | {
+                "ranks": 2,
+                "all_reduce": link,
+                "all_gather": link,
+                "compressors": {"topk": {"compress": sorting, "decompress": link | {"a_ns": 0, "b_ns_per_byte": 0}}},
+            }
+        )
+    )
+    Path("s.yaml").write_text(
+        json.dumps(
+            {
+                "name": "s",
+                "workloads": [{"profile": "p.json", "comm_ratio": 1}],
+                "strategies": ["tuned", "robust"],
+                "compressors": ["topk"],
+            }
+        )
+    )
     done = program.run("simulate", "s.yaml", "-o", "out")
     tuned, robust = result_of(Path("out"))["cases"]
     assert "search_limit" in robust["flags"] and robust["predicted_ns"] <= 1.01 * tuned["predicted_ns"]

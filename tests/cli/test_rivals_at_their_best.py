@@ -12,10 +12,16 @@ CONFIGS = ["standard", "standard_compressed"]
 MIB = 2**20
 SIZES = [size * MIB for size in (1, 4, 16, 64, 256)]
 GRIDS = {
-    "cap_bytes": SIZES, "fusion_bytes": [*SIZES, 1024 * MIB], "unit_bytes": SIZES,
-    "bucket_size": [size // 4 for size in SIZES], "min_elements": [1024, 65536, MIB],
-    "cycle_ns": [100_000, 1_000_000, 5_000_000, 25_000_000], "max_groups": [1, 2, 4, 8, 16, 256],
-    "prefetch": [1, 2, 8], "reduce_scatter_buffers": [1, 2, 8], "shard_ranks": [2],
+    "cap_bytes": SIZES,
+    "fusion_bytes": [*SIZES, 1024 * MIB],
+    "unit_bytes": SIZES,
+    "bucket_size": [size // 4 for size in SIZES],
+    "min_elements": [1024, 65536, MIB],
+    "cycle_ns": [100_000, 1_000_000, 5_000_000, 25_000_000],
+    "max_groups": [1, 2, 4, 8, 16, 256],
+    "prefetch": [1, 2, 8],
+    "reduce_scatter_buffers": [1, 2, 8],
+    "shard_ranks": [2],
 }
 NO_RIVALS = {
     **dict.fromkeys(["ddp", "wfbp", "single"], "It is a baseline, which shows what happens without tuning."),
@@ -28,7 +34,7 @@ EXCEPTIONS = {
     ("fsdp", "reduce_dtype"): SAME_TYPE,
     ("fsdp", "checkpointing"): "It saves memory by computing more, and is refused beside a tuned size of the units.",
     ("megatron", "distributed_optimizer"): "Without it, Megatron all-reduces buckets of one size, which `tuned` ranks. "
-                                           "That gains 1.5 points at a ratio of 1, and loses over 10 at the others.",
+    "That gains 1.5 points at a ratio of 1, and loses over 10 at the others.",
     ("mergecomp", "min_gain"): "The paper's search stops at a small gain, so this option is part of its rule.",
     ("horovod", "completion"): "Horovod has no such setting, and the ranking follows its rule for NCCL.",
 }
@@ -53,9 +59,12 @@ def scores_of(program, config, strategy, options):
         return {}
     assert done.returncode == 0, done.stderr
     result = json.loads(done.stdout)
-    return {(score["compressor"], score["comm_ratio"]): 100 * row["change"]["value"]
-            for score in result["verdict"]["scores"] for row in score["rows"]
-            if result["cases"][row["cases"][0]]["strategy"] == strategy}
+    return {
+        (score["compressor"], score["comm_ratio"]): 100 * row["change"]["value"]
+        for score in result["verdict"]["scores"]
+        for row in score["rows"]
+        if result["cases"][row["cases"][0]]["strategy"] == strategy
+    }
 
 
 def options_of(program, strategy):
@@ -90,8 +99,11 @@ def test_no_other_value_of_an_option_gains_a_point(program, name):
     if program.sanitized:
         pytest.skip("all jobs take too long under ASan, so another test tries every value on two jobs")
     config = program.json("simulate", name, "--json")["config"]
-    gains = {(strategy, *variant): gain for strategy, entered in rivals_of(config).items()
-             for variant, gain in gains_of(program, config, strategy, entered).items()}
+    gains = {
+        (strategy, *variant): gain
+        for strategy, entered in rivals_of(config).items()
+        for variant, gain in gains_of(program, config, strategy, entered).items()
+    }
     print(*(f"{variant}: {gain:+.2f}" for variant, gain in gains.items()), sep="\n")
     assert {variant: gain for variant, gain in gains.items() if gain > 1} == {}
 

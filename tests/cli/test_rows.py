@@ -37,8 +37,18 @@ def disturbed(tmp_path: Path) -> Path:
         result = result_of(out / f"launch-{number}")
         for case in result["cases"]:
             case.update(flags=["one_host"], trust={"level": "trusted", "causes": []})
-        result["cases"][4].update(status="skipped", reason="it was left out", plan=None, summary=None, samples_ns=[],
-                                  predicted_ns=None, breakdown=None, spans=[], predicted_spans=[], diagnosis=None)
+        result["cases"][4].update(
+            status="skipped",
+            reason="it was left out",
+            plan=None,
+            summary=None,
+            samples_ns=[],
+            predicted_ns=None,
+            breakdown=None,
+            spans=[],
+            predicted_spans=[],
+            diagnosis=None,
+        )
         result["cases"][3].update(tuned={"cap_bytes": 1000 * number}, flags=["one_host"] + ["drift"] * (number == 2))
         for key in ("verdict", "comparisons", "advice"):
             del result[key]
@@ -47,7 +57,8 @@ def disturbed(tmp_path: Path) -> Path:
 
 
 def test_all_outputs_agree_on_a_sweep_a_skipped_case_a_slowed_link_and_a_disturbed_later_launch(
-        program: Any, disturbed: Path) -> None:
+    program: Any, disturbed: Path
+) -> None:
     rows = program.json("rank", disturbed, "--json")["verdict"]["rows"]
     assert [row["label"] for row in rows] == LABELS
     printed = table(program.run("rank", disturbed, "--format", "csv").stdout)
@@ -61,15 +72,22 @@ def test_all_outputs_agree_on_a_sweep_a_skipped_case_a_slowed_link_and_a_disturb
     assert [row["needs"] for row in printed] == ["ddp", "ddp", "ddp", "no_clipping", ""]
     assert [row["distrust"] for row in printed] == ["", "", "", "drift", ""]
     assert printed[3]["tuned"] == "cap_bytes=1000/2000"
-    shares = [(parts := result_of(disturbed / f"launch-{number}")["cases"][1]["breakdown"])["hidden_ns"]
-              / parts["busy_ns"] for number in (1, 2)]
+    shares = [
+        (parts := result_of(disturbed / f"launch-{number}")["cases"][1]["breakdown"])["hidden_ns"] / parts["busy_ns"]
+        for number in (1, 2)
+    ]
     assert float(printed[1]["hidden_fraction"]) == pytest.approx(sum(shares) / 2)
 
     terminal, markdown = (program.run("rank", disturbed, "--format", form).stdout for form in ("table", "markdown"))
     page = page_of(disturbed / "launches.json")
     for text in (" ".join(terminal.split()), markdown, page):
-        for said in (*LABELS[1:], "tuned cap_bytes=1000/2000", "not for DDP, no clipping", "it was left out",
-                     f"link slowed {rows[0]['link_slowed_by']:.2f} times"):
+        for said in (
+            *LABELS[1:],
+            "tuned cap_bytes=1000/2000",
+            "not for DDP, no clipping",
+            "it was left out",
+            f"link slowed {rows[0]['link_slowed_by']:.2f} times",
+        ):
             assert said in text
         assert re.search(rf"\b{100 * rows[1]['hidden']:.0f}(\.\d)? %|{100 * rows[1]['hidden']:.1f} %", text)
     assert [line.split(" | ")[2] for line in markdown.splitlines() if "do not trust" in line] == ["dear"]
@@ -94,13 +112,31 @@ def test_the_page_makes_the_same_rows_for_launches_that_store_none(program: Any,
 
 
 def test_so_it_does_for_a_simulation(program: Any, tmp_path: Path) -> None:
-    strategies = ["ddp", {"ddp": {"cap_bytes": [100, "5MiB", "25MiB"]}}, {"ddp": {"caps": "1,2"}}, "dear", "horovod",
-                  {"megatron": {"bucket_size": [1000, 1000000]}}, "bytescheduler", "fsdp"]
-    (tmp_path / "c.yaml").write_text(json.dumps({
-        "name": "c", "workloads": [{"model": "resnet18", "batch": 64}], "clusters": ["ethernet_10g"], "ranks": [2],
-        "strategies": strategies, "compressors": ["none", "int8"]}))
-    done = program.run("simulate", tmp_path / "c.yaml", "--strategy-command", "priority=echo {groups: [62]}",
-                       "--out", tmp_path)
+    strategies = [
+        "ddp",
+        {"ddp": {"cap_bytes": [100, "5MiB", "25MiB"]}},
+        {"ddp": {"caps": "1,2"}},
+        "dear",
+        "horovod",
+        {"megatron": {"bucket_size": [1000, 1000000]}},
+        "bytescheduler",
+        "fsdp",
+    ]
+    (tmp_path / "c.yaml").write_text(
+        json.dumps(
+            {
+                "name": "c",
+                "workloads": [{"model": "resnet18", "batch": 64}],
+                "clusters": ["ethernet_10g"],
+                "ranks": [2],
+                "strategies": strategies,
+                "compressors": ["none", "int8"],
+            }
+        )
+    )
+    done = program.run(
+        "simulate", tmp_path / "c.yaml", "--strategy-command", "priority=echo {groups: [62]}", "--out", tmp_path
+    )
     assert done.returncode == 0, done.stderr
     stored, derived = rows_with_and_without_the_stored_ones(tmp_path / "result.json")
     assert stored == derived
@@ -118,8 +154,19 @@ def test_a_command_with_a_built_in_name_is_marked_everywhere(program: Any, tmp_p
 
 
 def test_a_swept_option_of_a_compressor_has_a_column(program: Any, tmp_path: Path) -> None:
-    done = program.run(*SIMULATION, "--strategy", "ddp", "--compressor", "topk", "--compressor", "topk,density=0.05",
-                       "--out", tmp_path, "--format", "csv")
+    done = program.run(
+        *SIMULATION,
+        "--strategy",
+        "ddp",
+        "--compressor",
+        "topk",
+        "--compressor",
+        "topk,density=0.05",
+        "--out",
+        tmp_path,
+        "--format",
+        "csv",
+    )
     for text in (done.stdout, csv_export.cases([loaded(tmp_path / "result.json")])):
         assert [row["density"] for row in table(text)] == ["0.001", "0.05"]
 
@@ -135,8 +182,14 @@ def test_the_advice_calls_a_swept_cap_by_its_label(program: Any, tmp_path: Path)
     assert "The buckets are those of `ddp bucket_cap_mb=0.25`." in text
 
 
-@pytest.mark.parametrize(("options", "label"), [({"caps": [0.5, 5]}, "ddp caps=0.5,5"), ({"cap_bytes": 400}, "ddp cap_bytes=400"),
-                                                ({"unit": "layer"}, "ddp unit=layer")])
+@pytest.mark.parametrize(
+    ("options", "label"),
+    [
+        ({"caps": [0.5, 5]}, "ddp caps=0.5,5"),
+        ({"cap_bytes": 400}, "ddp cap_bytes=400"),
+        ({"unit": "layer"}, "ddp unit=layer"),
+    ],
+)
 def test_only_the_default_is_labeled_ddp(program, make_config, tmp_path, options, label):
     config = make_config(strategies=[{"ddp": options}], link={"a_us": 50, "gbps": 1})
     assert program.json("simulate", config, "--json", "-o", tmp_path / "out")["verdict"]["rows"][0]["label"] == label

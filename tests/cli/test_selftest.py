@@ -32,23 +32,39 @@ def fake_python(directory: Path, script: str) -> Path:
 
 def test_the_cpu_path_passes_and_the_rest_is_skipped_also_under_a_launcher(program: Any, tmp_path: Path) -> None:
     (tmp_path / "tmp").mkdir()
-    steps = selftest(program, "--python", fake_python(tmp_path, f'exec {sys.executable} -S "$@"'), RANK="1",
-                     WORLD_SIZE="8", SLURM_PROCID="1", SLURM_NTASKS="8", TMPDIR=str(tmp_path / "tmp"))
+    steps = selftest(
+        program,
+        "--python",
+        fake_python(tmp_path, f'exec {sys.executable} -S "$@"'),
+        RANK="1",
+        WORLD_SIZE="8",
+        SLURM_PROCID="1",
+        SLURM_NTASKS="8",
+        TMPDIR=str(tmp_path / "tmp"),
+    )
     assert {name: verdict for name, (verdict, _) in steps.items()} == {
         **dict.fromkeys(("devices", "kernels", "nccl", "convolution", "pytorch"), "skipped"),
-        **dict.fromkeys(("streams", "gloo", "replay"), "passed")}
+        **dict.fromkeys(("streams", "gloo", "replay"), "passed"),
+    }
     assert "no GPU can be used" in steps["devices"][1] and "has no torch" in steps["pytorch"][1]
     assert not list((tmp_path / "tmp").iterdir())
 
 
-@pytest.mark.parametrize(("script", "said"), [
-    ("exit 0", "it exited with 0 and without a verdict"),
-    ("echo 'selftest passed: fine'; kill -9 $$", "it crashed with signal 9: selftest passed: fine"),
-    (f"echo 'selftest failed: {getpass.getuser()}@{socket.gethostname()} ada.l, 10.1.2.3:80, [fd00::7], /us/x/a.so, "
-     "GPU-0123abcd-45ef, NCCL 2.30.7 at 12:30:01'",
-     "NAME@NAME NAME, ADDRESS:80, [ADDRESS], .../a.so, GPU-..., NCCL 2.30.7 at 12:30:01")])
+@pytest.mark.parametrize(
+    ("script", "said"),
+    [
+        ("exit 0", "it exited with 0 and without a verdict"),
+        ("echo 'selftest passed: fine'; kill -9 $$", "it crashed with signal 9: selftest passed: fine"),
+        (
+            f"echo 'selftest failed: {getpass.getuser()}@{socket.gethostname()} ada.l, 10.1.2.3:80, [fd00::7], /us/x/a.so, "
+            "GPU-0123abcd-45ef, NCCL 2.30.7 at 12:30:01'",
+            "NAME@NAME NAME, ADDRESS:80, [ADDRESS], .../a.so, GPU-..., NCCL 2.30.7 at 12:30:01",
+        ),
+    ],
+)
 def test_only_a_clean_end_passes_and_a_failure_names_nobody(
-        program: Any, tmp_path: Path, script: str, said: str) -> None:
+    program: Any, tmp_path: Path, script: str, said: str
+) -> None:
     steps = selftest(program, "--only", "pytorch", "--python", fake_python(tmp_path, script), status=3, USER="ada.l")
     assert steps["pytorch"] == ("failed", said)
 
@@ -64,22 +80,30 @@ def test_an_interruption_prints_the_block_and_leaves_no_process(program: Any, tm
 
 def compile_library(file: Path, source: str) -> Path:
     file.parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["cc", "-shared", "-fPIC", f"-Wl,-soname,{file.name}", "-xc", "-", "-o", file], input=source,
-                   text=True, check=True)
+    subprocess.run(
+        ["cc", "-shared", "-fPIC", f"-Wl,-soname,{file.name}", "-xc", "-", "-o", file],
+        input=source,
+        text=True,
+        check=True,
+    )
     return file
 
 
 def test_the_newest_nccl_that_suits_the_driver_is_preferred_after_the_users(program: Any, tmp_path: Path) -> None:
     old, for_12, for_13 = (
-        compile_library(tmp_path / f"nvidia/{version}/lib/libnccl.so.2",
-                        f'char banner[] = "c++, NCCL version+cuda{cuda}.0";'
-                        f"int ncclGetVersion(int* version) {{ *version = {version}; return 0; }}")
-        for version, cuda in ((22501, 12), (29800, 12), (29900, 13)))
+        compile_library(
+            tmp_path / f"nvidia/{version}/lib/libnccl.so.2",
+            f'char banner[] = "c++, NCCL version+cuda{cuda}.0";'
+            f"int ncclGetVersion(int* version) {{ *version = {version}; return 0; }}",
+        )
+        for version, cuda in ((22501, 12), (29800, 12), (29900, 13))
+    )
 
     def chosen(driver: int, more: str = "") -> str:
         compile_library(tmp_path / "libcuda.so.1", f"int cuDriverGetVersion(int* v) {{ *v = {driver}; return 0; }}")
-        done = program.run("selftest", "--child", "libraries", PYTHONPATH=str(tmp_path),
-                           LD_LIBRARY_PATH=f"{tmp_path}{more}")
+        done = program.run(
+            "selftest", "--child", "libraries", PYTHONPATH=str(tmp_path), LD_LIBRARY_PATH=f"{tmp_path}{more}"
+        )
         return str(done.stdout.split("passed: ")[1].strip())
 
     assert [chosen(12080), chosen(13000), chosen(13000, f":{old.parent}")] == [str(for_12), str(for_13), ""]
@@ -88,22 +112,31 @@ def test_the_newest_nccl_that_suits_the_driver_is_preferred_after_the_users(prog
 # Each fault replaces compress_gradients in the step's Python.
 FAULTS = {
     "is off by": "[one.register_hook(lambda gradient: 2 * gradient) for one in ddp.parameters()] and real(ddp, spec)",
-    "steps were compressed": "real(ddp, spec, start=2)"}
+    "steps were compressed": "real(ddp, spec, start=2)",
+}
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("python", "verdict", "said"), [
-    (NEW_TORCH_PYTHON, "failed", "is off by"),
-    pytest.param(NEW_TORCH_PYTHON, "passed", "5 steps with int8 on the CPU", marks=pytest.mark.nightly),
-    pytest.param(NEW_TORCH_PYTHON, "failed", "steps were compressed", marks=pytest.mark.nightly),
-    pytest.param(TORCH_PYTHON, "skipped", "needs PyTorch 2.11", marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    ("python", "verdict", "said"),
+    [
+        (NEW_TORCH_PYTHON, "failed", "is off by"),
+        pytest.param(NEW_TORCH_PYTHON, "passed", "5 steps with int8 on the CPU", marks=pytest.mark.nightly),
+        pytest.param(NEW_TORCH_PYTHON, "failed", "steps were compressed", marks=pytest.mark.nightly),
+        pytest.param(TORCH_PYTHON, "skipped", "needs PyTorch 2.11", marks=pytest.mark.nightly),
+    ],
+)
 def test_pytorch_trains_and_a_planted_fault_is_found(
-        program: Any, tmp_path: Path, python: str, verdict: str, said: str) -> None:
+    program: Any, tmp_path: Path, python: str, verdict: str, said: str
+) -> None:
     if not Path(python).exists():
         skip_or_fail(f"there is no {python} with PyTorch: run ci/setup.sh --tests")
     if fault := FAULTS.get(said):
-        (tmp_path / "sitecustomize.py").write_text("import mergewise\nreal = mergewise.compress_gradients\n"
-                                                   f"mergewise.compress_gradients = lambda ddp, spec: {fault}\n")
-    outcome, detail = selftest(program, "--only", "pytorch", "--python", python, status=3 if fault else 0,
-                               PYTHONPATH=str(tmp_path))["pytorch"]
+        (tmp_path / "sitecustomize.py").write_text(
+            "import mergewise\nreal = mergewise.compress_gradients\n"
+            f"mergewise.compress_gradients = lambda ddp, spec: {fault}\n"
+        )
+    outcome, detail = selftest(
+        program, "--only", "pytorch", "--python", python, status=3 if fault else 0, PYTHONPATH=str(tmp_path)
+    )["pytorch"]
     assert outcome == verdict and said in detail

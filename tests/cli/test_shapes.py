@@ -23,8 +23,9 @@ def changed(**changes):
 
 
 def case(program, strategy, *flags, model=FILE):
-    found = program.json("simulate", "--model", model, *HARDWARE, "--strategy", strategy, *flags, "--json",
-                         "--no-report")
+    found = program.json(
+        "simulate", "--model", model, *HARDWARE, "--strategy", strategy, *flags, "--json", "--no-report"
+    )
     return next(one for one in found["cases"] if one["strategy"] == strategy)
 
 
@@ -47,9 +48,14 @@ def test_the_name_of_a_built_in_model_does_not_scale_the_times(program):
     assert own["backward_ns"] == named["backward_ns"]
 
 
-@pytest.mark.parametrize(("flags", "frozen"), [
-    ((), 4 * FROZEN), (("--arithmetic", "bf16"), 2 * FROZEN),
-    (("--arithmetic", "bf16", "--frozen-bits", 4), 2 * (FROZEN - QUANTIZABLE) + round(QUANTIZABLE * 4.127 / 8))])
+@pytest.mark.parametrize(
+    ("flags", "frozen"),
+    [
+        ((), 4 * FROZEN),
+        (("--arithmetic", "bf16"), 2 * FROZEN),
+        (("--arithmetic", "bf16", "--frozen-bits", 4), 2 * (FROZEN - QUANTIZABLE) + round(QUANTIZABLE * 4.127 / 8)),
+    ],
+)
 def test_frozen_weights_have_no_optimizer_state(program, flags, frozen):
     assert case(program, "ddp", *flags)["memory"]["state_bytes"] == 12 * TRAINED + frozen
 
@@ -58,7 +64,8 @@ def test_frozen_blocks_are_gathered_but_not_reduced(program):
     # The first of the five blocks has no backward pass.
     assert case(program, "fsdp", "--arithmetic", "bf16")["collectives"] == {
         "all_gather": {"calls": 9, "bytes": 2 * (2 * (TRAINED + FROZEN) - 36)},
-        "reduce_scatter": {"calls": 2, "bytes": 4 * TRAINED}}
+        "reduce_scatter": {"calls": 2, "bytes": 4 * TRAINED},
+    }
 
 
 @pytest.mark.parametrize("command", [("simulate", "--no-report"), ("plan",)])
@@ -67,27 +74,43 @@ def test_an_answer_has_the_trained_parameters_and_the_assumptions(program, comma
     assert "296 of 2416 parameters are trained. It is tiny." in " ".join((done.stdout + done.stderr).split())
 
 
-@pytest.mark.parametrize(("changes", "flags", "words"), [
-    ({"sequence_length": 16}, ("--sequence-length", 32), "`mergewise export --shapes`"),
-    ({"times": "shape"}, (), "did you mean 'shapes'"),
-    ({"fixed_batch": True}, ("--batch", 3), "export --shapes --batch 3"),
-    ({"frozen_tensors": []}, ("--frozen-bits", 4), "add --lora"),
-    ({"frozen_tensors": [{"name": "6.bias", "shape": [4]}]}, (), "is a tensor already"),
-    ({"layers": SHAPES["layers"][2:]}, (), "belongs to no layer"),
-    ({"layers": [{**one, "first": True, "frozen": True} for one in SHAPES["layers"]]}, (), "no backward pass")])
+@pytest.mark.parametrize(
+    ("changes", "flags", "words"),
+    [
+        ({"sequence_length": 16}, ("--sequence-length", 32), "`mergewise export --shapes`"),
+        ({"times": "shape"}, (), "did you mean 'shapes'"),
+        ({"fixed_batch": True}, ("--batch", 3), "export --shapes --batch 3"),
+        ({"frozen_tensors": []}, ("--frozen-bits", 4), "add --lora"),
+        ({"frozen_tensors": [{"name": "6.bias", "shape": [4]}]}, (), "is a tensor already"),
+        ({"layers": SHAPES["layers"][2:]}, (), "belongs to no layer"),
+        ({"layers": [{**one, "first": True, "frozen": True} for one in SHAPES["layers"]]}, (), "no backward pass"),
+    ],
+)
 def test_what_the_file_cannot_follow_is_refused(program, changes, flags, words):
     done = program.run("simulate", "--model", changed(**changes), *HARDWARE, *flags)
     assert done.returncode == 2 and words in " ".join(done.stderr.split())
 
 
-@pytest.mark.parametrize(("source", "warns"), [
-    ("mergewise_export 0.1.0, torch 2.1, cpu (Xeon), 1 thread", True),
-    ("PyTorch profiler trace t.json, CPU, median of 3", True),
-    ("mergewise_export 0.1.0, torch 2.1, cuda (H100)", False)])
+@pytest.mark.parametrize(
+    ("source", "warns"),
+    [
+        ("mergewise_export 0.1.0, torch 2.1, cpu (Xeon), 1 thread", True),
+        ("PyTorch profiler trace t.json, CPU, median of 3", True),
+        ("mergewise_export 0.1.0, torch 2.1, cuda (H100)", False),
+    ],
+)
 def test_times_from_a_cpu_get_a_warning(program, source, warns):
-    Path("timed.yaml").write_text(json.dumps({
-        "schema": "mergewise/model/1", "name": "t", "source": source,
-        "forward_ms": 1, "tensors": [{"name": "w", "bytes": 4, "backward_ms": 1}]}))
+    Path("timed.yaml").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": "t",
+                "source": source,
+                "forward_ms": 1,
+                "tensors": [{"name": "w", "bytes": 4, "backward_ms": 1}],
+            }
+        )
+    )
     for command in ("simulate", "--no-report"), ("plan",), ("simulate", "--no-report", "--ranks", 4):
         done = program.run(*command, "--model", "timed.yaml", *HARDWARE)
         assert done.returncode == 0 and ("on a CPU" in " ".join((done.stdout + done.stderr).split())) == warns

@@ -35,24 +35,46 @@ def simulate(program, tmp_path):
 def advice_of(result):
     """Returns the only advice, with candidates in place of their indices."""
     (advice,) = result["advice"]["settings"]
-    return {**advice, **{key: advice["candidates"][advice[key]] for key in ("baseline", "lossless", "advised")
-                         if advice[key] is not None}}
+    return {
+        **advice,
+        **{
+            key: advice["candidates"][advice[key]]
+            for key in ("baseline", "lossless", "advised")
+            if advice[key] is not None
+        },
+    }
 
 
 def has_headroom(case):
     return case["memory"]["needed_bytes"] <= 0.9 * case["memory"]["available_bytes"]
 
 
-@pytest.mark.parametrize(("cluster", "gbps", "ranks"), [
-    pytest.param("h100_nvlink", 100, 16, marks=pytest.mark.extended),
-    pytest.param("ethernet_25g", 400, 8, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    ("cluster", "gbps", "ranks"),
+    [
+        pytest.param("h100_nvlink", 100, 16, marks=pytest.mark.extended),
+        pytest.param("ethernet_25g", 400, 8, marks=pytest.mark.nightly),
+    ],
+)
 def test_no_combination_that_fits_beats_the_advice_and_its_figures_hold(simulate, cluster, gbps, ranks):
-    choices = {"shard_ranks": (ranks, ranks // 2, ranks // 4), "sync": ("always", "all_reduce_last", "last"),
-               **dict.fromkeys(("reshard_after_forward", "reshard_after_backward", "checkpointing"), (True, False))}
-    job = {"clusters": [cluster], "accelerators": ["h100"], "bandwidths_gbps": [gbps], "ranks": [ranks],
-           "accumulation": 2}
-    result = simulate(**job, strategies=[{"fsdp": dict(zip(choices, values, strict=True))}
-                                         for values in itertools.product(*choices.values())])
+    choices = {
+        "shard_ranks": (ranks, ranks // 2, ranks // 4),
+        "sync": ("always", "all_reduce_last", "last"),
+        **dict.fromkeys(("reshard_after_forward", "reshard_after_backward", "checkpointing"), (True, False)),
+    }
+    job = {
+        "clusters": [cluster],
+        "accelerators": ["h100"],
+        "bandwidths_gbps": [gbps],
+        "ranks": [ranks],
+        "accumulation": 2,
+    }
+    result = simulate(
+        **job,
+        strategies=[
+            {"fsdp": dict(zip(choices, values, strict=True))} for values in itertools.product(*choices.values())
+        ],
+    )
     advice, least = advice_of(result), min(case["predicted_ns"] for case in result["cases"] if has_headroom(case))
     assert advice["baseline"]["label"] == "FSDP's default" and least <= advice["lossless"]["step_ns"] <= 1.01 * least
     for row in (row for row in advice["rows"][1:] if row["candidate"] is not None):
@@ -80,8 +102,13 @@ def test_the_manuals_example_is_what_the_terminal_and_the_page_show(simulate, tm
 
 
 def test_hsdp_is_stored_with_its_own_stream_and_can_be_planned_and_diagnosed_again(program, simulate, tmp_path):
-    result = simulate(workloads=[{"model": "gpt2", "batch": 1}], clusters=["h100_nvlink"], ranks=[16],
-                      compressors=["int8"], strategies=[{"fsdp": {"shard_ranks": count}} for count in (8, 16, 3)])
+    result = simulate(
+        workloads=[{"model": "gpt2", "batch": 1}],
+        clusters=["h100_nvlink"],
+        ranks=[16],
+        compressors=["int8"],
+        strategies=[{"fsdp": {"shard_ranks": count}} for count in (8, 16, 3)],
+    )
     del result["text"]
     validator("result").validate(result)
     hybrid, flat, odd = result["cases"]
@@ -94,26 +121,45 @@ def test_hsdp_is_stored_with_its_own_stream_and_can_be_planned_and_diagnosed_aga
 
 
 def test_memory_is_that_of_pytorchs_tracker_and_describe_agrees(program, simulate):
-    cases = simulate(clusters=["h100_nvlink"], ranks=[8], strategies=[
-        "fsdp", {"fsdp": {"reshard_after_forward": False}}, {"fsdp": {"checkpointing": True}}])["cases"]
+    cases = simulate(
+        clusters=["h100_nvlink"],
+        ranks=[8],
+        strategies=["fsdp", {"fsdp": {"reshard_after_forward": False}}, {"fsdp": {"checkpointing": True}}],
+    )["cases"]
     assert [case["memory"]["needed_bytes"] / GIB for case in cases] == pytest.approx([29.8, 42.4, 20.3], rel=0.1)
     described = program.json("describe", "llama_3_8b", "--sequence-length", 2048, "--gpu", "h100", "--json")["memory"]
     assert described == {key: cases[0]["memory"][key] for key in ("activations_bytes", "logits_bytes")}
 
 
 def test_parameters_are_gathered_in_the_arithmetics_type(simulate):
-    fsdp, megatron, other = simulate(clusters=["ethernet_1g"], bandwidths_gbps=[1], accelerators=["h100"], ranks=[2],
-                                     strategies=[
-        {"fsdp": {"reshard_after_forward": False}}, {"megatron": {"distributed_optimizer": True}},
-        {"fsdp": {"param_dtype": "fp32"}}])["cases"]
+    fsdp, megatron, other = simulate(
+        clusters=["ethernet_1g"],
+        bandwidths_gbps=[1],
+        accelerators=["h100"],
+        ranks=[2],
+        strategies=[
+            {"fsdp": {"reshard_after_forward": False}},
+            {"megatron": {"distributed_optimizer": True}},
+            {"fsdp": {"param_dtype": "fp32"}},
+        ],
+    )["cases"]
     # Each rank sends half of 2 + 4 bytes for each parameter, at 8 ns a byte and the headers of TCP.
     assert [fsdp["predicted_ns"], megatron["predicted_ns"]] == pytest.approx([8.03e9 * 24 / 0.94] * 2, rel=0.01)
     assert "set the workload's `arithmetic`" in other["reason"]
 
 
 def test_deepspeed_is_not_ranked_where_its_buckets_alone_need_sharded_memory(simulate):
-    job = ("--model", "llama_3_8b", "--sequence-length", 512, *NODES, "--strategy", "deepspeed,fsdp",
-           "--accumulation", 2)
+    job = (
+        "--model",
+        "llama_3_8b",
+        "--sequence-length",
+        512,
+        *NODES,
+        "--strategy",
+        "deepspeed,fsdp",
+        "--accumulation",
+        2,
+    )
     result = simulate(*job, "--compressor", "none,bf16")
     zero, buckets = (case for case in result["cases"] if case["strategy"] == "deepspeed")
     assert zero["flags"] == [] and zero["memory"]["needed_bytes"] == buckets["memory"]["needed_bytes"]
@@ -139,16 +185,39 @@ def test_ddp_stays_the_baseline_if_it_fits(simulate):
 @pytest.mark.extended
 def test_each_remedy_for_too_little_memory_works_and_a_smaller_step_does_not(simulate):
     def advice(batch=4, length=8192, ranks=24, more=()):
-        return advice_of(simulate("--model", "llama_3_70b", "--gpu", "h200", "--cluster", "h100_nvlink",
-                                  "--ranks", ranks, "--batch", batch, "--sequence-length", length,
-                                  "--strategy", "fsdp", "--compressor", "none", *more))
+        return advice_of(
+            simulate(
+                "--model",
+                "llama_3_70b",
+                "--gpu",
+                "h200",
+                "--cluster",
+                "h100_nvlink",
+                "--ranks",
+                ranks,
+                "--batch",
+                batch,
+                "--sequence-length",
+                length,
+                "--strategy",
+                "fsdp",
+                "--compressor",
+                "none",
+                *more,
+            )
+        )
 
-    said = re.search(r"batch of (\d+) and an accumulation of (\d+).*?`(.+?)`.* (\d+) GPUs.*length of (\d+)",
-                     advice()["action"])
+    said = re.search(
+        r"batch of (\d+) and an accumulation of (\d+).*?`(.+?)`.* (\d+) GPUs.*length of (\d+)", advice()["action"]
+    )
     batch, accumulation, ranks, length = map(int, said.group(1, 2, 4, 5))
     assert batch * accumulation == 4
-    for changed in (advice(batch=batch, more=("--accumulation", accumulation)), advice(more=said[3].split()),
-                    advice(length=length), advice(ranks=ranks)):
+    for changed in (
+        advice(batch=batch, more=("--accumulation", accumulation)),
+        advice(more=said[3].split()),
+        advice(length=length),
+        advice(ranks=ranks),
+    ):
         assert changed["advised"]["sharding"]["checkpointing"] and has_headroom(changed["advised"])
     assert advice(batch=2 * batch)["outcome"] == advice(ranks=ranks - 8)["outcome"] == "too_large"
     assert "batch" not in advice(batch=1, ranks=8)["action"]
@@ -156,9 +225,18 @@ def test_each_remedy_for_too_little_memory_works_and_a_smaller_step_does_not(sim
 
 def test_a_model_file_is_never_said_to_fit_and_its_names_stay_text(simulate, tmp_path):
     blocks = [f'a"); b\\.{index}' for index in range(16)]
-    (tmp_path / "m.json").write_text(json.dumps({
-        "schema": "mergewise/model/1", "name": "m", "forward_ms": 100,
-        "tensors": [{"name": f"{block}.weight", "bytes": 2 * GIB, "backward_ms": 10} for block in reversed(blocks)]}))
+    (tmp_path / "m.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": "m",
+                "forward_ms": 100,
+                "tensors": [
+                    {"name": f"{block}.weight", "bytes": 2 * GIB, "backward_ms": 10} for block in reversed(blocks)
+                ],
+            }
+        )
+    )
     result = simulate("--model", tmp_path / "m.json", *NODES)
     advice = advice_of(result)
     assert advice["advised"] == advice["baseline"] and not any(row["fits"] for row in advice["candidates"])
@@ -167,15 +245,20 @@ def test_a_model_file_is_never_said_to_fit_and_its_names_stay_text(simulate, tmp
     assert not advice["code"] and ["blocks", f"16, from {blocks[0]} on"] in advice["fsdp_settings"]["rows"]
 
 
-FRAMEWORKS = {"pytorch": "fully_shard(block", "trainer": "fsdp=True", "accelerate": "FullyShardedDataParallelPlugin",
-              "lightning": "ModelParallelStrategy"}
+FRAMEWORKS = {
+    "pytorch": "fully_shard(block",
+    "trainer": "fsdp=True",
+    "accelerate": "FullyShardedDataParallelPlugin",
+    "lightning": "ModelParallelStrategy",
+}
 
 
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 def test_a_model_off_the_list_gets_a_table_and_warnings(simulate, tmp_path, framework):
     own_code = write_config(tmp_path / "own", CONFIGS["Llama-3-8B"] | {"auto_map": {"AutoModel": "own.Model"}})
-    result = simulate("--model", own_code, "--sequence-length", 2048, "--accumulation", 4, *NODES,
-                      "--framework", framework)
+    result = simulate(
+        "--model", own_code, "--sequence-length", 2048, "--accumulation", 4, *NODES, "--framework", framework
+    )
     advice, text = advice_of(result), result.pop("text")
     validator("result").validate(result)
     assert (advice["outcome"], advice["code"]) == ("shard", "") and FRAMEWORKS[framework] in text
@@ -187,8 +270,21 @@ def test_a_model_off_the_list_gets_a_table_and_warnings(simulate, tmp_path, fram
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 @pytest.mark.parametrize("flags", ["--gpu h100", "--gpu a100_40gb --arithmetic fp16 --batch 4"])
 def test_the_code_is_short_and_uses_only_public_keys_and_calls(simulate, framework, flags):
-    code = advice_of(simulate("--model", "llama_3_8b", "--sequence-length", 2048, "--accumulation", 4, *flags.split(),
-                              *NODES[2:-1], 25, "--framework", framework))["code"]
+    code = advice_of(
+        simulate(
+            "--model",
+            "llama_3_8b",
+            "--sequence-length",
+            2048,
+            "--accumulation",
+            4,
+            *flags.split(),
+            *NODES[2:-1],
+            25,
+            "--framework",
+            framework,
+        )
+    )["code"]
     assert 0 < sum(bool(line) and not line.startswith(("import ", "from ")) for line in code.splitlines()) <= 25
     names = [node.attr for node in ast.walk(ast.parse(code)) if isinstance(node, ast.Attribute)]
     assert not [name for name in names if name == "data" or name.startswith("_")]
@@ -222,8 +318,24 @@ def test_bf16_gradients_mean_bf16_weights_only_under_ddp(simulate):
 
 
 def test_checkpointing_skips_the_last_gemm_and_counts_in_the_limit(simulate):
-    result = simulate("--model", "llama_3_8b", "--batch", 32, "--sequence-length", 512, "--gpu", "a100", "--ranks", 8,
-                      "--node-gbps", 1e6, "--strategy", "fsdp", "--option", "checkpointing=True")
+    result = simulate(
+        "--model",
+        "llama_3_8b",
+        "--batch",
+        32,
+        "--sequence-length",
+        512,
+        "--gpu",
+        "a100",
+        "--ranks",
+        8,
+        "--node-gbps",
+        1e6,
+        "--strategy",
+        "fsdp",
+        "--option",
+        "checkpointing=True",
+    )
     advice, (case,) = advice_of(result), result["cases"]
     assert advice["baseline"]["sharding"]["checkpointing"]
     assert case["predicted_ns"] / case["compute_alone_ns"] == pytest.approx(1.24, abs=0.02)
@@ -232,16 +344,20 @@ def test_checkpointing_skips_the_last_gemm_and_counts_in_the_limit(simulate):
 
 def test_the_fewest_gpus_are_whole_nodes_only_if_the_user_named_their_size(simulate):
     def advice(*flags):
-        return advice_of(simulate("--model", "llama_3_8b", "--sequence-length", 512, "--gpu", "a100_40gb",
-                                  "--strategy", "fsdp", *flags))
+        return advice_of(
+            simulate(
+                "--model", "llama_3_8b", "--sequence-length", 512, "--gpu", "a100_40gb", "--strategy", "fsdp", *flags
+            )
+        )
 
     assert "with 4 GPUs" in advice("--ranks", 3)["action"] and advice("--ranks", 4)["outcome"] == "shard"
     assert "with 6 GPUs" in advice("--gpus-per-node", 3)["action"]
 
 
 def test_a_profile_names_its_schedule_of_fsdp(simulate, tmp_path):
-    (profile,) = simulate(clusters=["h100_nvlink"], ranks=[8],
-                          workloads=[{**LLAMA, "sequence_length": 131072}])["profiles"].values()
+    (profile,) = simulate(clusters=["h100_nvlink"], ranks=[8], workloads=[{**LLAMA, "sequence_length": 131072}])[
+        "profiles"
+    ].values()
     del profile["param_dtype"]
     (tmp_path / "p.json").write_text(json.dumps(profile))
     for options, name in ({}, "simple schedule"), ({"shard_ranks": 8}, "FSDP2's schedule"):

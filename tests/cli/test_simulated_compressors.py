@@ -21,20 +21,37 @@ def line(latency_ns):
 
 
 def profile(**compressors):
-    Path("job.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "job", "forward_ns": 1e6, "ranks": 2, "compressors": compressors,
-        "tensors": [{"name": f"w{index}", "bytes": 65536, "backward_ns": 1e6} for index in range(3)],
-        **dict.fromkeys(("all_reduce", "all_gather", "all_to_all"), line(1e4))}))
+    Path("job.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "job",
+                "forward_ns": 1e6,
+                "ranks": 2,
+                "compressors": compressors,
+                "tensors": [{"name": f"w{index}", "bytes": 65536, "backward_ns": 1e6} for index in range(3)],
+                **dict.fromkeys(("all_reduce", "all_gather", "all_to_all"), line(1e4)),
+            }
+        )
+    )
     return [{"profile": "job.json"}]
 
 
 @pytest.mark.sanitized
-@pytest.mark.parametrize(("compressor", "kernel", "buffers"), [
-    ("topk", "compress", "copy"), ("dgc", "decompress", "slice"), ("int8", "reduce", "slice")])
+@pytest.mark.parametrize(
+    ("compressor", "kernel", "buffers"),
+    [("topk", "compress", "copy"), ("dgc", "decompress", "slice"), ("int8", "reduce", "slice")],
+)
 def test_a_run_and_its_repetition_wait_for_the_given_cost(program, make_config, compressor, kernel, buffers):
     costs = {"compress": line(0), "decompress": line(0), kernel: line(2e7)}
-    config = make_config(workloads=profile(**{compressor: costs}), compressors=[compressor], strategies=["wfbp"],
-                         compute=SIMULATED, iterations=FEW, buffers=buffers)
+    config = make_config(
+        workloads=profile(**{compressor: costs}),
+        compressors=[compressor],
+        strategies=["wfbp"],
+        compute=SIMULATED,
+        iterations=FEW,
+        buffers=buffers,
+    )
     done = program.run("run", config)
     assert done.returncode == 0 and "Compressors: simulated." in done.stdout, done.stderr
     Path("job.json").unlink()
@@ -44,11 +61,17 @@ def test_a_run_and_its_repetition_wait_for_the_given_cost(program, make_config, 
 
 
 def test_messages_have_the_real_sizes_and_costs_are_those_of_simulate(program, make_config):
-    keys = {"compressors": ["fp16", "topk", "dgc", "onebit", "int4"], "strategies": ["single", "ddp"],
-            "iterations": FEW, "workloads": [{"file": "small.model.yaml"}], "tensors": [(400000, 1)] * 2}
+    keys = {
+        "compressors": ["fp16", "topk", "dgc", "onebit", "int4"],
+        "strategies": ["single", "ddp"],
+        "iterations": FEW,
+        "workloads": [{"file": "small.model.yaml"}],
+        "tensors": [(400000, 1)] * 2,
+    }
     real = program.json("run", make_config(**keys), "--json")
-    config = make_config(**keys, compute=SIMULATED | {"accelerator": "a100"}, clusters=["ethernet_10g"],
-                         accelerators=["a100"])
+    config = make_config(
+        **keys, compute=SIMULATED | {"accelerator": "a100"}, clusters=["ethernet_10g"], accelerators=["a100"]
+    )
     ran, predicted = (program.json(command, config, "--json") for command in ("run", "simulate"))
     assert not any("compress" in calibration["collective"] for calibration in ran["calibrations"])
     for case, other, modeled in zip(ran["cases"], real["cases"], predicted["cases"], strict=True):
@@ -59,8 +82,12 @@ def test_messages_have_the_real_sizes_and_costs_are_those_of_simulate(program, m
 
 
 def test_real_kernels_that_miss_their_given_costs_get_a_note(program, make_config):
-    config = make_config(workloads=profile(topk={"compress": line(1e9), "decompress": line(0)}), compressors=["topk"],
-                         strategies=["wfbp"], iterations=FEW)
+    config = make_config(
+        workloads=profile(topk={"compress": line(1e9), "decompress": line(0)}),
+        compressors=["topk"],
+        strategies=["wfbp"],
+        iterations=FEW,
+    )
     said = " ".join(program.run("run", config).stdout.split())
     assert "the real compressor topk" in said and "Compressors: simulated." not in said
 

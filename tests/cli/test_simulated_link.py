@@ -22,8 +22,9 @@ def predictions(result):
 
 def test_the_costs_are_those_of_a_ring_on_the_link(program, make_config):
     config = make_config(tensors=[(1_000_000, 3.0)], strategies=["single"], link=LINK, ranks=[1, 2, 4])
-    assert predictions(program.json("simulate", config, "--json")) == pytest.approx({
-        ("single", "none", 1): 4e6, ("single", "none", 2): 4e6 + 2e6 + 80e6, ("single", "none", 4): 4e6 + 2e6 + 120e6})
+    assert predictions(program.json("simulate", config, "--json")) == pytest.approx(
+        {("single", "none", 1): 4e6, ("single", "none", 2): 4e6 + 2e6 + 80e6, ("single", "none", 4): 4e6 + 2e6 + 120e6}
+    )
     one_gpu = make_config(tensors=[(1_000_000, 3.0)], strategies=["single"], link=LINK | {"ranks": 4}, ranks=[1])
     assert predictions(program.json("simulate", one_gpu, "--json")) == pytest.approx({("single", "none", 4): 126e6})
 
@@ -41,10 +42,15 @@ def test_a_profile_keeps_its_own_costs_as_in_a_run(program, make_config):
 def test_a_standard_config_has_the_jobs_of_its_run_and_is_stored_whole(program, name):
     result = program.json("simulate", name, "--model", "resnet18", "--json")
     groups = program.json("run", name, "--model", "resnet18", "--dry-run", "--json")["groups"]
-    assert sorted((case["workload"]["requested_comm_ratio"], case["compressor"], case["strategy"], case["ranks"])
-                  for case in result["cases"] if case["status"] == "ok") == sorted(
+    assert sorted(
+        (case["workload"]["requested_comm_ratio"], case["compressor"], case["strategy"], case["ranks"])
+        for case in result["cases"]
+        if case["status"] == "ok"
+    ) == sorted(
         (group["requested_comm_ratio"], group["compressor"], strategy, group["ranks"])
-        for group in groups for strategy in group["strategies"])
+        for group in groups
+        for strategy in group["strategies"]
+    )
     for case in result["cases"]:
         assert case["workload"]["comm_ratio"] == pytest.approx(case["workload"]["requested_comm_ratio"])
         # Only the costs of DGC are in the config.

@@ -8,8 +8,12 @@ import pytest
 from processes import result_of
 
 TENSORS = [(400_000, 0.5), (4000, 0.2), (400_000, 1.0)]
-SLOWED = {"min_backward": "40ms", "min_latency": "5ms", "strategies": ["ddp", "single"],
-          "iterations": {"block": 1, "max": 3}}
+SLOWED = {
+    "min_backward": "40ms",
+    "min_latency": "5ms",
+    "strategies": ["ddp", "single"],
+    "iterations": {"block": 1, "max": 3},
+}
 COMPRESSED = {"ratio_of": "compressed", "compressors": [{"topk": {"density": 0.01}}, "int8"]}
 
 
@@ -75,9 +79,20 @@ def test_later_runs_keep_the_waits_of_each_compressor(program, config):
 
 @pytest.mark.parametrize("keys", [{}, COMPRESSED])
 def test_a_simulation_follows_the_same_rule(program, keys):
-    Path("job.yaml").write_text(json.dumps({
-        "name": "job", "workloads": [{"model": "resnet50", "comm_ratio": [0.25, 2]}], "strategies": ["ddp", "single"],
-        "clusters": ["h100_nvlink"], "ranks": [8, 32], "min_backward": "100ms", "min_latency": "500us", **keys}))
+    Path("job.yaml").write_text(
+        json.dumps(
+            {
+                "name": "job",
+                "workloads": [{"model": "resnet50", "comm_ratio": [0.25, 2]}],
+                "strategies": ["ddp", "single"],
+                "clusters": ["h100_nvlink"],
+                "ranks": [8, 32],
+                "min_backward": "100ms",
+                "min_latency": "500us",
+                **keys,
+            }
+        )
+    )
     for case in program.json("simulate", "job.yaml", "--json")["cases"]:
         job = case["workload"]
         assert job["backward_ns"] == pytest.approx(100e6) and job["slowed_link"]["factor"] > 1
@@ -99,10 +114,17 @@ def test_a_config_gives_the_costs_of_a_simulated_compressor(program, config):
     assert all(row["compression_ns"] > 0 and row["hidden"] >= 0 for row in result["verdict"]["scores"][0]["rows"])
 
 
-@pytest.mark.parametrize(("keys", "cause"), [
-    ({"min_backward": 100}, "add a unit"), ({"min_latency": 500}, "add a unit"), ({"ratio_of": "sent"}, "compressed"),
-    ({"compute": {"compressor_costs": {}}}, "compressors: simulated"), ({"compute_on_gpus": {"mod": "gemm"}}, "mode"),
-    ({"link": {"a_us": 1, "gbps": 1, "follows_batch": "always"}}, "true or false")])
+@pytest.mark.parametrize(
+    ("keys", "cause"),
+    [
+        ({"min_backward": 100}, "add a unit"),
+        ({"min_latency": 500}, "add a unit"),
+        ({"ratio_of": "sent"}, "compressed"),
+        ({"compute": {"compressor_costs": {}}}, "compressors: simulated"),
+        ({"compute_on_gpus": {"mod": "gemm"}}, "mode"),
+        ({"link": {"a_us": 1, "gbps": 1, "follows_batch": "always"}}, "true or false"),
+    ],
+)
 def test_a_mistyped_key_is_refused_with_its_cause(program, config, keys, cause):
     done = program.run("run", config(**keys), "--dry-run")
     assert done.returncode == 2 and cause in " ".join(done.stderr.split())

@@ -49,16 +49,26 @@ def test_rank_0_starts_it_once_for_each_set_and_a_result_never_does(program, mak
     assert seen == list(result_of(Path("out/small"))["profiles"].values())
     for out in ("out/small", "out/small-repeat"):
         assert [(case["status"], case["verified"], case["plan"]["groups"]) for case in cases_of(out)] == [
-            ("ok", True, [1, 3])] * 2
+            ("ok", True, [1, 3])
+        ] * 2
     refusal = program.run("run", config, "--resume").stderr
     assert "--strategy-command `mine` was" in refusal and "is now not set" in refusal
 
 
 @pytest.mark.sanitized
-@pytest.mark.parametrize(("command", "said"), [
-    ("echo sorry >&2; exit 7", "exit code 7; its last output was `sorry`"), ("kill -9 $$", "signal 9"),
-    ("no_such_program", "not found"), ("true", "it printed nothing"), ("echo 'groups: [2]'", "cover 2 tensors"),
-    ("echo 'groups: [9, 4, 161]'", "no valid plan"), (r"printf '\377\033'", r"\xff\x1b"), ("yes", "more than 256")])
+@pytest.mark.parametrize(
+    ("command", "said"),
+    [
+        ("echo sorry >&2; exit 7", "exit code 7; its last output was `sorry`"),
+        ("kill -9 $$", "signal 9"),
+        ("no_such_program", "not found"),
+        ("true", "it printed nothing"),
+        ("echo 'groups: [2]'", "cover 2 tensors"),
+        ("echo 'groups: [9, 4, 161]'", "no valid plan"),
+        (r"printf '\377\033'", r"\xff\x1b"),
+        ("yes", "more than 256"),
+    ],
+)
 def test_a_failure_is_one_line_with_the_last_output(program, command, said):
     done = program.run("plan", *JOB, "--strategy-command", f"mine={command}")
     assert (done.returncode, done.stdout) == (3, "") and said in done.stderr.splitlines()[-1]
@@ -72,8 +82,18 @@ def test_a_failure_costs_no_other_case(program, make_config):
 
 
 def test_a_timeout_ends_all_of_its_processes_and_is_waited_for_once(program):
-    done = program.run("simulate", *JOB, "--network-gbps", "1,10,100", "--strategy-timeout", "1s", "-o", "out/small",
-                       "--strategy-command", "mine=sleep 100 & echo $! >> ids; echo thinking; wait")
+    done = program.run(
+        "simulate",
+        *JOB,
+        "--network-gbps",
+        "1,10,100",
+        "--strategy-timeout",
+        "1s",
+        "-o",
+        "out/small",
+        "--strategy-command",
+        "mine=sleep 100 & echo $! >> ids; echo thinking; wait",
+    )
     assert done.returncode == 3 and "timed out" in done.stderr and "thinking" in done.stderr
     assert [case["status"] for case in cases_of() + cases_of(strategy="ddp")] == ["failed"] * 3 + ["ok"] * 3
     status = Path(f"/proc/{int(Path('ids').read_text())}/status")
@@ -82,8 +102,16 @@ def test_a_timeout_ends_all_of_its_processes_and_is_waited_for_once(program):
 
 @pytest.mark.slow
 def test_the_other_ranks_wait_longer_than_their_timeout(program, make_config):
-    done = program.run("run", make_config(strategies=["ddp"]), "--timeout", "4s", "--strategy-timeout", "1m",
-                       "--strategy-command", "mine=sleep 6; echo 'groups: [3]'")
+    done = program.run(
+        "run",
+        make_config(strategies=["ddp"]),
+        "--timeout",
+        "4s",
+        "--strategy-timeout",
+        "1m",
+        "--strategy-command",
+        "mine=sleep 6; echo 'groups: [3]'",
+    )
     assert done.returncode == 0, done.stderr
 
 
@@ -130,8 +158,11 @@ def test_a_bad_name_is_refused(program, given):
 
 @pytest.mark.parametrize("cluster", ["ethernet_10g", "h100_nvlink", "a100_measured", None])
 def test_every_cost_has_a_line_and_the_input_is_a_valid_profile(program, make_config, cluster):
-    command = (("plan", *JOB[:2], "--cluster", cluster, "--ranks", 16) if cluster
-               else ("run", make_config(strategies=["dear"], link={"a_us": 5000, "gbps": 1})))
+    command = (
+        ("plan", *JOB[:2], "--cluster", cluster, "--ranks", 16)
+        if cluster
+        else ("run", make_config(strategies=["dear"], link={"a_us": 5000, "gbps": 1}))
+    )
     program.run(*command, "--strategy-command", "mine=cat >input.json")
     profile = json.loads(Path("input.json").read_text())
     validator("profile").validate(profile)

@@ -41,20 +41,33 @@ def test_one_config_serves_both_commands(program, make_config, ids, tmp_path):
         assert "cannot be replayed" in program.run("run", make_config("one", strategies=[name])).stderr
     assert "bytescheduler" not in measured
     assert [(case["strategy"], case["ranks"]) for case in simulated(program, config)["cases"]] == [
-        (name, 16) for name in ids]
+        (name, 16) for name in ids
+    ]
 
 
 def test_all_stands_beside_other_strategies(program, make_config, ids):
     config = make_config(strategies=[{"ddp": {"cap_bytes": 1000}}, "ALL", "wfbp"], **OF_SIMULATE)
     assert [case["strategy"] for case in simulated(program, config)["cases"]] == [
-        "ddp", *(name for name in ids if name != "wfbp"), "wfbp"]
+        "ddp",
+        *(name for name in ids if name != "wfbp"),
+        "wfbp",
+    ]
     assert "already given" in program.run("simulate", make_config(strategies=["all", "all"], **OF_SIMULATE)).stderr
 
 
 def test_all_leaves_out_what_a_profile_has_no_costs_for(program, make_config, tmp_path):
-    (tmp_path / "p.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "p", "forward_ns": 1000, "ranks": 2, "all_reduce": LINE,
-        "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}]}))
+    (tmp_path / "p.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "p",
+                "forward_ns": 1000,
+                "ranks": 2,
+                "all_reduce": LINE,
+                "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}],
+            }
+        )
+    )
     config = make_config(workloads=[{"profile": "p.json"}], strategies="all", search="model")
     done = program.run("run", config, "--out", "run")
     assert done.returncode == 0, done.stderr
@@ -64,8 +77,10 @@ def test_all_leaves_out_what_a_profile_has_no_costs_for(program, make_config, tm
 
 
 @pytest.mark.parametrize("command", ["run", "simulate"])
-@pytest.mark.parametrize(("wrong", "meant"), [
-    ({"simulated_rank": 2}, "simulated_ranks"), ({"bugdet": "1s"}, "budget"), ({"link": {"gbs": 1}}, "gbps")])
+@pytest.mark.parametrize(
+    ("wrong", "meant"),
+    [({"simulated_rank": 2}, "simulated_ranks"), ({"bugdet": "1s"}, "budget"), ({"link": {"gbs": 1}}, "gbps")],
+)
 def test_a_misspelt_key_of_either_command_is_an_error(program, make_config, command, wrong, meant):
     done = program.run(command, make_config(**OF_SIMULATE, **wrong))
     assert done.returncode == 2 and f"did you mean '{meant}'" in done.stderr
@@ -73,9 +88,17 @@ def test_a_misspelt_key_of_either_command_is_an_error(program, make_config, comm
 
 def test_run_does_not_start_the_ranks_of_a_large_simulation(program, tmp_path):
     for ranks, said in [(2, ALL_CHECKS_PASSED), (64, "this is a config of `mergewise simulate`")]:
-        (tmp_path / "s.yaml").write_text(json.dumps({
-            "name": "s", "workloads": [{"model": "resnet18", "batch": 1}], "strategies": "all",
-            "clusters": ["ethernet_10g"], "ranks": ranks}))
+        (tmp_path / "s.yaml").write_text(
+            json.dumps(
+                {
+                    "name": "s",
+                    "workloads": [{"model": "resnet18", "batch": 1}],
+                    "strategies": "all",
+                    "clusters": ["ethernet_10g"],
+                    "ranks": ranks,
+                }
+            )
+        )
         assert said in program.run("run", "s.yaml", *ONLY_CHECK).stderr
 
 
@@ -85,22 +108,40 @@ def test_device_cuda_needs_a_gpu(program):
 
 
 def test_modeled_costs_are_marked_and_given_ones_go_first(program, make_config):
-    config = make_config(strategies=["wfbp"], compressors=["none", "topk", "qsgd"], accelerators=["a100"],
-                         compressor_costs={"qsgd": {"compress": LINE, "decompress": LINE}}, **OF_SIMULATE)
+    config = make_config(
+        strategies=["wfbp"],
+        compressors=["none", "topk", "qsgd"],
+        accelerators=["a100"],
+        compressor_costs={"qsgd": {"compress": LINE, "decompress": LINE}},
+        **OF_SIMULATE,
+    )
     result = simulated(program, config)
-    assert [(case.get("compression_modelled_on"), "compression_modelled" in case["flags"])
-            for case in result["cases"]] == [(None, False), ("a100", True), (None, False)]
+    assert [
+        (case.get("compression_modelled_on"), "compression_modelled" in case["flags"]) for case in result["cases"]
+    ] == [(None, False), ("a100", True), (None, False)]
     assert result["profiles"][result["cases"][2]["profile"]]["compressors"]["qsgd"]["compress"] == LINE
     assert program.run("simulate", config).stdout.count("are modeled, not measured") == 1
 
 
 def test_modeled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(program, make_config):
     def costs(dtype):
-        result = simulated(program, make_config(
-            workloads=[{"model": "resnet18", "batch": 1}], strategies=["single"], accelerators=["v100", "h100"],
-            clusters=["ethernet_10g"], ranks=[2, 4], grad_dtype=dtype), "--compressor", "topk")
-        return {(case["compression_modelled_on"], case["ranks"]):
-                result["profiles"][case["profile"]]["compressors"]["topk"] for case in result["cases"]}
+        result = simulated(
+            program,
+            make_config(
+                workloads=[{"model": "resnet18", "batch": 1}],
+                strategies=["single"],
+                accelerators=["v100", "h100"],
+                clusters=["ethernet_10g"],
+                ranks=[2, 4],
+                grad_dtype=dtype,
+            ),
+            "--compressor",
+            "topk",
+        )
+        return {
+            (case["compression_modelled_on"], case["ranks"]): result["profiles"][case["profile"]]["compressors"]["topk"]
+            for case in result["cases"]
+        }
 
     full, half = costs("fp32"), costs("bf16")
     (_, least), (small, before), (large, after), (most, longest) = full["h100", 2]["compress"]["points"]
@@ -129,12 +170,15 @@ def test_the_suite_is_simulated_and_can_be_run(program, ids, tmp_path):
     assert [case["strategy"] for case in cases] == ids * 4 * 3 * 3
     assert [len({case[key] for case in cases}) for key in ("cluster", "compressor")] == [3, 3]
     assert {case.get("topology") for case in cases if (case["compressor"], case["status"]) == ("int8", "ok")} == {
-        "hierarchical"}
+        "hierarchical"
+    }
     assert {case["status"] for case in cases if case["compressor"] == "none"} == {"ok"}
     for case in (case for case in cases if case["status"] != "ok"):
         assert ("two rounds" if case["strategy"] == "priority" else "uncompressed gradients only") in case["reason"]
     assert {case["compressor"] for case in cases if (case["strategy"], case["status"]) == ("priority", "ok")} == {
-        "none", "topk"}
+        "none",
+        "topk",
+    }
     assert "are modeled, not measured" in done.stdout
     assert max(map(len, done.stdout.splitlines())) <= 140
     assert ALL_CHECKS_PASSED in program.run("run", "suite", *ONLY_CHECK).stderr

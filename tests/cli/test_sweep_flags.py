@@ -17,8 +17,11 @@ SIMULATED = ("simulate", "--model", "resnet50", "--batch", 32, "--cluster", "eth
 
 def model_file(directory: Path, name: str = "mine", **keys: object) -> Path:
     tensors = [{"name": f"{index}.weight", "shape": [256, 256], "backward_ms": 1} for index in reversed(range(8))]
-    (file := directory / f"{name}.yaml").write_text(json.dumps(
-        {"schema": "mergewise/model/1", "name": name, "batch": 8, "forward_ms": 4, "tensors": tensors, **keys}))
+    (file := directory / f"{name}.yaml").write_text(
+        json.dumps(
+            {"schema": "mergewise/model/1", "name": name, "batch": 8, "forward_ms": 4, "tensors": tensors, **keys}
+        )
+    )
     return file
 
 
@@ -29,8 +32,22 @@ def labels(result: dict[str, Any]) -> set[str]:
 @pytest.fixture(scope="module")
 def swept(program: Any, tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
     out = tmp_path_factory.mktemp("swept")
-    done = program.run("run", "--model", model_file(out), "--bucket-cap-mb", "0.3,1", "--strategy", "priority",
-                       "--comm-ratio", "1,2", *JOB, "--out", out, "--format", "csv")
+    done = program.run(
+        "run",
+        "--model",
+        model_file(out),
+        "--bucket-cap-mb",
+        "0.3,1",
+        "--strategy",
+        "priority",
+        "--comm-ratio",
+        "1,2",
+        *JOB,
+        "--out",
+        out,
+        "--format",
+        "csv",
+    )
     assert done.returncode == 0, done.stderr
     return out, done.stdout
 
@@ -56,34 +73,48 @@ def test_plan_gives_the_measured_plan_of_one_job(program: Any, swept: tuple[Path
     asked = program.run(*words)
     assert asked.returncode == 2 and "--comm-ratio 2" in asked.stderr
     plan = program.json(*words, "--comm-ratio", 2, "--json")
-    (case,) = (case for case in result_of(swept[0])["cases"]
-               if (case["strategy"], case["workload"]["requested_comm_ratio"]) == ("priority", 2))
+    (case,) = (
+        case
+        for case in result_of(swept[0])["cases"]
+        if (case["strategy"], case["workload"]["requested_comm_ratio"]) == ("priority", 2)
+    )
     assert plan["tensors"] == [f"{index}.weight" for index in reversed(range(8))]
     assert (plan["groups"], plan.get("sends")) == (case["plan"]["groups"], case["plan"].get("sends"))
     assert "does not exist" in program.run("plan", swept[0] / "absent.json", "--strategy", "ddp").stderr
 
 
-@pytest.mark.parametrize(("flags", "cases"), [
-    (("standard",), 3 * 15), (("--strategy", "ddp,xla", "--option", "threshold_bytes=1MiB,2MiB"), 3),
-    (("--bucket-cap-mb", "1,5", "--ranks", "2,4"), 6), (("--strategy", "ddp", "--option", "bucket_cap_mb=1,5"), 1),
-    (("--strategy", "ddp", "--model", "resnet18"), 2)])
+@pytest.mark.parametrize(
+    ("flags", "cases"),
+    [
+        (("standard",), 3 * 15),
+        (("--strategy", "ddp,xla", "--option", "threshold_bytes=1MiB,2MiB"), 3),
+        (("--bucket-cap-mb", "1,5", "--ranks", "2,4"), 6),
+        (("--strategy", "ddp", "--option", "bucket_cap_mb=1,5"), 1),
+        (("--strategy", "ddp", "--model", "resnet18"), 2),
+    ],
+)
 def test_lists_multiply_the_cases(program: Any, tmp_path: Path, flags: tuple[str, ...], cases: int) -> None:
     assert program.json("run", *flags, "--model", model_file(tmp_path), "--dry-run", "--json")["cases"] == cases
 
 
 def test_a_dry_run_names_a_swept_strategy_once(program: Any, tmp_path: Path) -> None:
-    done = program.run("run", "--model", model_file(tmp_path), "--bucket-cap-mb", "1,5", "--strategy", "ddp,wfbp",
-                       "--dry-run")
+    done = program.run(
+        "run", "--model", model_file(tmp_path), "--bucket-cap-mb", "1,5", "--strategy", "ddp,wfbp", "--dry-run"
+    )
     assert " ddp (3 plans), wfbp " in done.stdout, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize(("flags", "said"), [
-    (("--model", "resnet18", "--bucket-cap-mb", "1,1"), "--bucket-cap-mb"),
-    (("--model", "resnet18", "--bucket-cap-mb", "-1"), "--bucket-cap-mb"),
-    (("--model", "resnet18", "--strategy", "ddp", "--option", "threshold_bytes=1MiB"), "add xla"),
-    (("standard", "--model", "torchvision.models:resnet18"), "mergewise export"),
-    (("demo", "--model", "resnet18"), "profile"),
-    ((ROOT / "tests/golden/old_results/d3b4bf1/result.json", "--model", "resnet18"), "is repeated")])
+@pytest.mark.parametrize(
+    ("flags", "said"),
+    [
+        (("--model", "resnet18", "--bucket-cap-mb", "1,1"), "--bucket-cap-mb"),
+        (("--model", "resnet18", "--bucket-cap-mb", "-1"), "--bucket-cap-mb"),
+        (("--model", "resnet18", "--strategy", "ddp", "--option", "threshold_bytes=1MiB"), "add xla"),
+        (("standard", "--model", "torchvision.models:resnet18"), "mergewise export"),
+        (("demo", "--model", "resnet18"), "profile"),
+        ((ROOT / "tests/golden/old_results/d3b4bf1/result.json", "--model", "resnet18"), "is repeated"),
+    ],
+)
 def test_a_wrong_flag_is_named(program: Any, flags: tuple[object, ...], said: str) -> None:
     done = program.run("run", *flags, "--dry-run")
     assert done.returncode == 2 and said in done.stderr, done.stderr
@@ -91,8 +122,9 @@ def test_a_wrong_flag_is_named(program: Any, flags: tuple[object, ...], said: st
 
 @pytest.mark.parametrize("strategy", ["ddp", "single"])
 def test_one_case_gives_the_command_that_compares(program: Any, tmp_path: Path, strategy: str) -> None:
-    alone = program.json("run", "--model", model_file(tmp_path), "--strategy", strategy, *JOB[:-1], 10, "--out",
-                         tmp_path, "--json")
+    alone = program.json(
+        "run", "--model", model_file(tmp_path), "--strategy", strategy, *JOB[:-1], 10, "--out", tmp_path, "--json"
+    )
     (advice,) = alone["advice"]["settings"]
     assert advice["outcome"] == "unknown" and advice["action"].startswith("To compare, run `mergewise run ")
     compared = program.json(*shlex.split(advice["action"].split("`")[1])[1:])
@@ -121,12 +153,20 @@ def test_unused_parameters_reach_the_advice_and_the_page(program: Any, tmp_path:
 def test_two_results_begin_with_their_scores_over_the_shared_jobs(program: Any, tmp_path: Path) -> None:
     results = []
     for gbps, models in ((10, ["resnet50", "resnet18", "densenet121"]), (25, ["resnet50", "resnet18"])):
-        (config := tmp_path / "simulate.yaml").write_text(json.dumps({
-            "name": "site", "workloads": [{"model": model, "batch": 32} for model in models], "ranks": [8],
-            "strategies": ["ddp", "single"], "clusters": [f"ethernet_{gbps}g"]}))
+        (config := tmp_path / "simulate.yaml").write_text(
+            json.dumps(
+                {
+                    "name": "site",
+                    "workloads": [{"model": model, "batch": 32} for model in models],
+                    "ranks": [8],
+                    "strategies": ["ddp", "single"],
+                    "clusters": [f"ethernet_{gbps}g"],
+                }
+            )
+        )
         results.append(program.json("simulate", config, "--out", tmp_path / str(gbps), "--json"))
     page = page_of(tmp_path / "10/result.json", tmp_path / "25/result.json")
-    table = page[page.index("Scores side by side"):page.index("The runs share 2 jobs")]
+    table = page[page.index("Scores side by side") : page.index("The runs share 2 jobs")]
     steps = [[case["predicted_ns"] for case in result["cases"][:4]] for result in results]
     scores = [f"{100 * ((one[1] * one[3] / one[0] / one[2]) ** 0.5 - 1):+.1f}" for one in steps]
     assert f"single {' '.join(scores)}" in table and table.index("ethernet_10g") < table.index("ethernet_25g")

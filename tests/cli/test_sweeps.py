@@ -21,10 +21,20 @@ def simulate(program, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
     def run(*strategies, **keys):
-        Path("c.json").write_text(json.dumps({"name": "c", "workloads": [{"model": "resnet50", "batch": 32}],
-                                              "clusters": ["ethernet_10g"], "ranks": [8], "strategies": strategies,
-                                              **keys}))
+        Path("c.json").write_text(
+            json.dumps(
+                {
+                    "name": "c",
+                    "workloads": [{"model": "resnet50", "batch": 32}],
+                    "clusters": ["ethernet_10g"],
+                    "ranks": [8],
+                    "strategies": strategies,
+                    **keys,
+                }
+            )
+        )
         return program.run("simulate", "c.json", "-o", "out")
+
     return run
 
 
@@ -40,7 +50,8 @@ def test_a_list_means_its_entries_and_gives_one_curve(simulate, program):
     assert load("out/result.json").cases == written_out.cases
     (sweep,) = option_sweeps(written_out)
     assert [(point.value, point.ns) for point in sweep.curves["ddp"]] == [
-        (cap, case.predicted_ns) for cap, case in zip((1, 4, 25, 100), written_out.cases[1:5], strict=True)]
+        (cap, case.predicted_ns) for cap, case in zip((1, 4, 25, 100), written_out.cases[1:5], strict=True)
+    ]
     assert list(sweep.others) == ["DDP's default", "single"]
     program.run("report", "out/result.json")
     assert "ddp by bucket_cap_mb" in Path("out/report.html").read_text()
@@ -51,15 +62,29 @@ def test_a_list_means_its_entries_and_gives_one_curve(simulate, program):
 
 
 def test_two_lists_give_their_combinations_and_may_pass_through_another_entry(simulate):
-    simulate("dear", {"dear": {"cap_bytes": ["5MiB", "25MiB"]}},
-             {"ddp": {"cap_bytes": ["1MiB", "4MiB", "9MiB"], "first_cap_bytes": ["1MiB", "2MiB"]}})
+    simulate(
+        "dear",
+        {"dear": {"cap_bytes": ["5MiB", "25MiB"]}},
+        {"ddp": {"cap_bytes": ["1MiB", "4MiB", "9MiB"], "first_cap_bytes": ["1MiB", "2MiB"]}},
+    )
     sweeps = option_sweeps(load("out/result.json"))
     assert [(sweep.option, list(map(len, sweep.curves.values()))) for sweep in sweeps] == [
-        ("cap_bytes", [2]), ("cap_bytes", [3, 3]), ("first_cap_bytes", [2, 2, 2])]
+        ("cap_bytes", [2]),
+        ("cap_bytes", [3, 3]),
+        ("first_cap_bytes", [2, 2, 2]),
+    ]
 
 
-@pytest.mark.parametrize(("values", "why"), [([], "0 combinations"), (["1MiB", MIB], "twice"), ([1, "much"], "much"),
-                                             (list(range(1, 1002)), "1001 combinations"), ([[1]], "single value")])
+@pytest.mark.parametrize(
+    ("values", "why"),
+    [
+        ([], "0 combinations"),
+        (["1MiB", MIB], "twice"),
+        ([1, "much"], "much"),
+        (list(range(1, 1002)), "1001 combinations"),
+        ([[1]], "single value"),
+    ],
+)
 def test_a_bad_list_is_refused_with_its_place(simulate, values, why):
     done = simulate({"ddp": {"cap_bytes": values}})
     assert done.returncode == 2 and "c.json:1:" in done.stderr and why in done.stderr
@@ -67,9 +92,27 @@ def test_a_bad_list_is_refused_with_its_place(simulate, values, why):
 
 def test_each_latency_is_simulated_as_it_is_alone(simulate, program):
     def times(latency):
-        return [case["predicted_ns"] for case in program.json(
-            "simulate", "--model", "resnet50", "--batch", 32, "--cluster", "ethernet_10g", "--ranks", 8, "--json",
-            "--strategy", "ddp", "--network-gbps", "1,10", "--network-latency-us", latency)["cases"]]
+        return [
+            case["predicted_ns"]
+            for case in program.json(
+                "simulate",
+                "--model",
+                "resnet50",
+                "--batch",
+                32,
+                "--cluster",
+                "ethernet_10g",
+                "--ranks",
+                8,
+                "--json",
+                "--strategy",
+                "ddp",
+                "--network-gbps",
+                "1,10",
+                "--network-latency-us",
+                latency,
+            )["cases"]
+        ]
 
     simulate("ddp", hardware={"network_latency_us": [5, "1ms"]}, bandwidths_gbps=[1, 10])
     rows = rows_of(program)
@@ -78,9 +121,15 @@ def test_each_latency_is_simulated_as_it_is_alone(simulate, program):
 
 
 def test_simulated_cases_send_what_measured_ones_do(simulate, program, make_config):
-    config = make_config(strategies=["wfbp", "dear"], compressors=["none", "fp16", "topk", "int8"], ranks=[3],
-                         link={"a_us": 70, "gbps": 1}, iterations={"block": 1, "max": 1}, clusters=["ethernet_10g"],
-                         accelerators=["v100"])
+    config = make_config(
+        strategies=["wfbp", "dear"],
+        compressors=["none", "fp16", "topk", "int8"],
+        ranks=[3],
+        link={"a_us": 70, "gbps": 1},
+        iterations={"block": 1, "max": 1},
+        clusters=["ethernet_10g"],
+        accelerators=["v100"],
+    )
     sent = []
     for command in ("run", "simulate"):
         assert program.run(command, config, "-o", command).returncode == 0
@@ -106,8 +155,14 @@ def test_the_manual_leads_from_a_rule_to_its_repetition(program, tmp_path):
     (tmp_path / "my_rule.py").write_text(dict(blocks)["python"])
     (tmp_path / "sweep.yaml").write_text(dict(blocks)["yaml"])
     script = "".join(text for kind, text in blocks if kind == "sh")
-    done = subprocess.run(["sh", "-ec", f'PATH="{program.path.parent}:$PATH"\n{script}'], cwd=tmp_path, text=True,
-                          capture_output=True, timeout=1800, check=False)
+    done = subprocess.run(
+        ["sh", "-ec", f'PATH="{program.path.parent}:$PATH"\n{script}'],
+        cwd=tmp_path,
+        text=True,
+        capture_output=True,
+        timeout=1800,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     assert len(list(tmp_path.glob("paper/*.pdf"))) == 2
     assert [case.status for case in load(tmp_path / "out/again/result.json").cases] == ["ok"] * 7
@@ -120,11 +175,15 @@ def test_the_timelines_of_a_sweep_have_different_names(program, make_config, tmp
 
 
 def test_densities_and_batches_take_lists_and_the_csv_has_their_compression(simulate, program):
-    done = simulate("wfbp", compressors=["none", "topk", {"topk": {"density": [0.001, 0.01]}}],
-                    workloads=[{"model": "resnet50", "batch": [8, 16]}])
+    done = simulate(
+        "wfbp",
+        compressors=["none", "topk", {"topk": {"density": [0.001, 0.01]}}],
+        workloads=[{"model": "resnet50", "batch": [8, 16]}],
+    )
     assert done.returncode == 0, done.stderr
     assert [(row["batch"], row["compressor"], float(row["compression_ns"] or 0) > 0) for row in rows_of(program)] == [
-        (batch, name, name != "none") for batch in ("8", "16") for name in ("none", "topk", "topk density=0.01")]
+        (batch, name, name != "none") for batch in ("8", "16") for name in ("none", "topk", "topk density=0.01")
+    ]
 
 
 def test_an_error_behind_a_list_names_its_own_entry(simulate):

@@ -24,8 +24,19 @@ def on_hosts(program: Any, directory: Path, hosts: str, *arguments: object, stat
     """Starts a rank for each letter of `hosts`, which is the name of its host. Returns what rank 0 printed."""
     meeting = directory / "rendezvous"
     meeting.mkdir(exist_ok=True)
-    ranks = [program.start(*arguments, "--rendezvous", f"file:{meeting}", "--address", "127.0.0.1", RANK=str(rank),
-                           WORLD_SIZE=str(len(hosts)), SLURMD_NODENAME=host) for rank, host in enumerate(hosts)]
+    ranks = [
+        program.start(
+            *arguments,
+            "--rendezvous",
+            f"file:{meeting}",
+            "--address",
+            "127.0.0.1",
+            RANK=str(rank),
+            WORLD_SIZE=str(len(hosts)),
+            SLURMD_NODENAME=host,
+        )
+        for rank, host in enumerate(hosts)
+    ]
     try:
         outputs = ["".join(rank.communicate(timeout=120)) for rank in ranks]
     finally:
@@ -54,9 +65,15 @@ def stages_of(case: dict[str, Any]) -> list[str]:
 
 @pytest.mark.slow
 def test_two_hosts_of_two_ranks_are_hierarchical_unless_told_otherwise(
-        program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(tensors=TENSORS, ranks=[4], strategies=["single"], iterations=SHORT,
-                         compressors=["int8", {"int8": {"topology": "flat"}}])
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config = make_config(
+        tensors=TENSORS,
+        ranks=[4],
+        strategies=["single"],
+        iterations=SHORT,
+        compressors=["int8", {"int8": {"topology": "flat"}}],
+    )
     printed = on_hosts(program, tmp_path, "abab", "run", config, "--out", tmp_path)
     assert "int8 used the hierarchical exchange" in printed and "topology=flat used the flat exchange" in printed
     result = valid_result(tmp_path)
@@ -88,8 +105,15 @@ def test_unequal_hosts_are_flat_and_cannot_be_told_otherwise(program: Any, make_
 
 @pytest.mark.extended
 def test_every_strategy_that_compresses_is_verified(program: Any, make_config: Any, tmp_path: Path) -> None:
-    config = make_config(ranks=[3], strategies=sorted(REPLAYABLE), iterations=SHORT, buffers="copy", accumulation=2,
-                         link={"a_us": 10, "gbps": 10}, compressors=["int8"])
+    config = make_config(
+        ranks=[3],
+        strategies=sorted(REPLAYABLE),
+        iterations=SHORT,
+        buffers="copy",
+        accumulation=2,
+        link={"a_us": 10, "gbps": 10},
+        compressors=["int8"],
+    )
     done = program.run("run", config, "--out", tmp_path)
     assert done.returncode == 0, done.stderr
     verified = {case["strategy"] for case in result_of(tmp_path)["cases"] if case["verified"]}
@@ -98,17 +122,38 @@ def test_every_strategy_that_compresses_is_verified(program: Any, make_config: A
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("hosts", "measured", "other_hosts"), [
-    ("aaaa", ["compress int8", "decompress int8", "reduce int8", "all_reduce", "all_to_all", "all_gather"], "aabb"),
-    ("aabb", ["decompress int8", "rounds int8", "all_reduce"], "aaaa"),
-])
+@pytest.mark.parametrize(
+    ("hosts", "measured", "other_hosts"),
+    [
+        ("aaaa", ["compress int8", "decompress int8", "reduce int8", "all_reduce", "all_to_all", "all_gather"], "aabb"),
+        ("aabb", ["decompress int8", "rounds int8", "all_reduce"], "aaaa"),
+    ],
+)
 def test_a_calibration_has_the_costs_of_the_exchange_that_runs_there(
-        program: Any, make_config: Any, tmp_path: Path, hosts: str, measured: list[str], other_hosts: str) -> None:
+    program: Any, make_config: Any, tmp_path: Path, hosts: str, measured: list[str], other_hosts: str
+) -> None:
     profile = tmp_path / "profile.json"
-    config = make_config(ranks=[4], strategies=["single"], iterations=SHORT, compressors=["int8"],
-                         workloads=[{"profile": str(profile)}])
-    on_hosts(program, tmp_path, hosts, "calibrate", "--file", tmp_path / "small.model.yaml", "--largest", "16",
-             "--out", profile, "--variants", "back_to_back", "--collectives", "all_reduce", "--compressor", "int8")
+    config = make_config(
+        ranks=[4], strategies=["single"], iterations=SHORT, compressors=["int8"], workloads=[{"profile": str(profile)}]
+    )
+    on_hosts(
+        program,
+        tmp_path,
+        hosts,
+        "calibrate",
+        "--file",
+        tmp_path / "small.model.yaml",
+        "--largest",
+        "16",
+        "--out",
+        profile,
+        "--variants",
+        "back_to_back",
+        "--collectives",
+        "all_reduce",
+        "--compressor",
+        "int8",
+    )
     record = json.loads((tmp_path / "profile.calibration.json").read_text())
     assert [calibration["collective"] for calibration in record["calibrations"]] == measured
     for placed in (hosts, other_hosts):

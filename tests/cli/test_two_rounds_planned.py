@@ -45,8 +45,13 @@ def test_a_plan_names_what_its_profile_lacks(program, tmp_path):
 
 
 def test_the_topology_follows_the_nodes_and_is_named(program, make_config, tmp_path):
-    config = make_config(workloads=[{"model": "resnet18", "batch": 1}], strategies=["single"], ranks=[4, 16],
-                         clusters=["v100_pcie_10g"], compressors=["none", "int8", {"int8": {"topology": "flat"}}])
+    config = make_config(
+        workloads=[{"model": "resnet18", "batch": 1}],
+        strategies=["single"],
+        ranks=[4, 16],
+        clusters=["v100_pcie_10g"],
+        compressors=["none", "int8", {"int8": {"topology": "flat"}}],
+    )
     done = program.run("simulate", config, "--out", tmp_path / "out")
     cases = result_of(tmp_path / "out")["cases"]
     assert [case.get("topology") for case in cases] == [None, None, "flat", "hierarchical", "flat", "flat"]

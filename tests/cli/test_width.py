@@ -20,19 +20,34 @@ def empty_directory(tmp_path, monkeypatch):
 
 
 def too_wide(text, columns):
-    return [line for line in text.splitlines() if len(line) > columns and not PATH_LINE.match(line)
-            and not line.lstrip().startswith(("mergewise ", "model = "))]
+    return [
+        line
+        for line in text.splitlines()
+        if len(line) > columns
+        and not PATH_LINE.match(line)
+        and not line.lstrip().startswith(("mergewise ", "model = "))
+    ]
 
 
 def ids_and_numbers(text):
     return {word for word in re.findall(r"[\w.]*\w", text) if re.search(r"_|\d\.\d|\d\d", word)}
 
 
-@pytest.mark.parametrize("words", [
-    "list", "describe bert_base", "describe inception_v4", f"simulate {LLAMA}",
-    "simulate --model vgg11 --cluster ddl_benchmarks_ethernet_10g,aws_p4d --ranks 8,16,32,64", f"plan {LLAMA}",
-    "plan --model resnet18 --cluster ethernet_10g --ranks 4 --strategy mg_wfbp --explain", "run suite --dry-run",
-    "diagnose traces", pytest.param("reproduce all", marks=pytest.mark.extended)])
+@pytest.mark.parametrize(
+    "words",
+    [
+        "list",
+        "describe bert_base",
+        "describe inception_v4",
+        f"simulate {LLAMA}",
+        "simulate --model vgg11 --cluster ddl_benchmarks_ethernet_10g,aws_p4d --ranks 8,16,32,64",
+        f"plan {LLAMA}",
+        "plan --model resnet18 --cluster ethernet_10g --ranks 4 --strategy mg_wfbp --explain",
+        "run suite --dry-run",
+        "diagnose traces",
+        pytest.param("reproduce all", marks=pytest.mark.extended),
+    ],
+)
 def test_output_fits_and_keeps_every_id_and_number(program, words):
     if words == "diagnose traces":
         subprocess.run([sys.executable, ROOT / "examples/simulated_traces.py", "traces"], check=True, timeout=120)
@@ -93,4 +108,4 @@ def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config
     assert re.search(r"(?m)^ +mergewise run \S+/result.json$", text)
     *_, conclusion, paths = text.split("\n\n")
     assert re.search(r"(?m)^(Keep the default: |To decide it, |    model = )", conclusion)
-    assert paths.startswith("Hosts:") and all(map(PATH_LINE.match, paths[paths.index("Result:"):].splitlines()))
+    assert paths.startswith("Hosts:") and all(map(PATH_LINE.match, paths[paths.index("Result:") :].splitlines()))

@@ -22,16 +22,27 @@ def flags(**changes):
 
 
 def test_simulate_gives_the_cases_of_the_same_config(program):
-    Path("same.yaml").write_text(json.dumps({
-        "name": "same", "workloads": [{"model": "resnet18", "batch": 16}], "clusters": ["aws_p4d", "ethernet_10g"],
-        "ranks": [8, 16], "strategies": ["ddp", "optimal"], "accelerators": ["h100"], "grad_dtype": "bf16"}))
+    Path("same.yaml").write_text(
+        json.dumps(
+            {
+                "name": "same",
+                "workloads": [{"model": "resnet18", "batch": 16}],
+                "clusters": ["aws_p4d", "ethernet_10g"],
+                "ranks": [8, 16],
+                "strategies": ["ddp", "optimal"],
+                "accelerators": ["h100"],
+                "grad_dtype": "bf16",
+            }
+        )
+    )
     given = flags(cluster="aws_p4d,ethernet_10g", ranks="8,016", batch="16", strategy="ddp,optimal", accelerator="h100")
     cases = program.json("simulate", *given, "--grad-dtype", "bf16", "--json")["cases"]
     assert len(cases) == 8 and cases == program.json("simulate", "same.yaml", "--json")["cases"]
 
 
-@pytest.mark.parametrize("more", [[], ["--compressor", "topk,density=0.01"], ["--compressor", "int8"]],
-                         ids=["dense", "topk", "int8"])
+@pytest.mark.parametrize(
+    "more", [[], ["--compressor", "topk,density=0.01"], ["--compressor", "int8"]], ids=["dense", "topk", "int8"]
+)
 def test_plan_gives_the_buckets_and_the_time_of_simulate(program, more):
     cases = {case["strategy"]: case for case in program.json("simulate", *FLAGS, *more, "--json")["cases"]}
     assert Path("out/resnet18-ethernet_10g-8/result.json").exists()
@@ -70,18 +81,23 @@ def test_files_work_as_model_and_cluster_and_are_not_overwritten(program):
         assert Path(file).read_text() == before
 
 
-@pytest.mark.parametrize(("words", "said"), [
-    (["simulate"], "CONFIG is required, or else --model"), (["plan"], "--profile is required, or else --model"),
-    (["simulate", "suite", "--ranks", "8"], "--gpu or --cluster is missing"),
-    (["plan", "--profile", "p.json", *FLAGS], "expected either --profile or the flags"),
-    (["simulate", *flags(cluster="")], "--cluster is missing"),
-    (["simulate", *flags(ranks="8,8")], "--ranks: '8' is given twice"),
-    (["simulate", *flags(model="resnet5")], "mergewise: unknown model 'resnet5', did you mean 'resnet50'?"),
-    (["plan", *flags(cluster="h100")], "mergewise: unknown cluster 'h100', did you mean 'h100_nvlink'?"),
-    (["plan", *flags(cluster="no.yaml")], "--cluster: there is no file 'no.yaml'"),
-    (["plan", *flags(cluster="h100_nvlink", ranks="12")], "has 8 GPUs per node"),
-    (["plan", *flags(ranks="8,16")], "a plan is made for one model, batch, cluster and number of ranks"),
-    (["plan", *flags(model=f"{ROOT}/configs/models/tiny.yaml", batch="4")], "has its own batch size")])
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (["simulate"], "CONFIG is required, or else --model"),
+        (["plan"], "--profile is required, or else --model"),
+        (["simulate", "suite", "--ranks", "8"], "--gpu or --cluster is missing"),
+        (["plan", "--profile", "p.json", *FLAGS], "expected either --profile or the flags"),
+        (["simulate", *flags(cluster="")], "--cluster is missing"),
+        (["simulate", *flags(ranks="8,8")], "--ranks: '8' is given twice"),
+        (["simulate", *flags(model="resnet5")], "mergewise: unknown model 'resnet5', did you mean 'resnet50'?"),
+        (["plan", *flags(cluster="h100")], "mergewise: unknown cluster 'h100', did you mean 'h100_nvlink'?"),
+        (["plan", *flags(cluster="no.yaml")], "--cluster: there is no file 'no.yaml'"),
+        (["plan", *flags(cluster="h100_nvlink", ranks="12")], "has 8 GPUs per node"),
+        (["plan", *flags(ranks="8,16")], "a plan is made for one model, batch, cluster and number of ranks"),
+        (["plan", *flags(model=f"{ROOT}/configs/models/tiny.yaml", batch="4")], "has its own batch size"),
+    ],
+)
 def test_bad_flags_are_rejected_in_their_own_terms(program, words, said):
     done = program.run(*words)
     assert done.returncode == 2 and said in done.stderr and "command line:" not in done.stderr

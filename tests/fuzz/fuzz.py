@@ -31,8 +31,16 @@ def fuzz(name: str, seconds: float) -> bool:
         (directory / "seeds" / str(number)).write_bytes(seed)
     log, used = directory / "log.txt", 0.0
     # The entropic schedule would take a third of the time.
-    command = [BUILD / f"bin/fuzz_{name}", "-timeout=120", "-print_final_stats=1", "-entropic=0",
-               f"-max_len={LONGEST[name]}", "-len_control=0", "corpus", "seeds"]
+    command = [
+        BUILD / f"bin/fuzz_{name}",
+        "-timeout=120",
+        "-print_final_stats=1",
+        "-entropic=0",
+        f"-max_len={LONGEST[name]}",
+        "-len_control=0",
+        "corpus",
+        "seeds",
+    ]
     with log.open("w") as output, subprocess.Popen(command, cwd=directory, stderr=output) as fuzzer:
         while fuzzer.poll() is None:
             used = cpu_seconds(fuzzer.pid)
@@ -44,8 +52,11 @@ def fuzz(name: str, seconds: float) -> bool:
     fine = fuzzer.returncode == 0 and bool(runs)
     if not fine:
         print("\n".join(text.splitlines()[-80:]))
-    print(f"fuzz: {name} ran {runs[0] if runs else 'no'} inputs in {used:.0f} CPU s, and found",
-          "nothing" if fine else f"a fault; its input is in {directory}", flush=True)
+    print(
+        f"fuzz: {name} ran {runs[0] if runs else 'no'} inputs in {used:.0f} CPU s, and found",
+        "nothing" if fine else f"a fault; its input is in {directory}",
+        flush=True,
+    )
     return fine
 
 
@@ -57,8 +68,9 @@ def main() -> int:
     names = arguments.names or list(SEEDS)
     for name in names:
         if name not in SEEDS or not (BUILD / f"bin/fuzz_{name}").exists():
-            parser.error(f"there is no fuzzer '{name}': run `ci/build.sh fuzz fuzzers`, "
-                         f"and name one of {', '.join(SEEDS)}")
+            parser.error(
+                f"there is no fuzzer '{name}': run `ci/build.sh fuzz fuzzers`, and name one of {', '.join(SEEDS)}"
+            )
     faulty = [name for name in names if not fuzz(name, arguments.seconds)]
     print(f"fuzz: FAILED: {', '.join(faulty)}" if faulty else f"fuzz: {', '.join(names)} found nothing")
     return bool(faulty)

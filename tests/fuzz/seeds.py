@@ -40,15 +40,23 @@ def recorded(step: Callable[[Job], None], ranks: int = 2, steps: int = 2) -> lis
 def traces() -> Iterator[bytes]:
     yield (ROOT / "tests/golden/traces/torch_2_4_cpu.json").read_bytes()
     small: dict[str, Any] = {"ranks": 2, "steps": 1, "sizes": [MIB, 2 * MIB]}
-    for other in [{}, {"gloo": True}, {"shapes": False}, {"broadcast": True},
-                  {"gloo": True, "steps": 4, "delays": {1: [9000]}}]:
+    for other in [
+        {},
+        {"gloo": True},
+        {"shapes": False},
+        {"broadcast": True},
+        {"gloo": True, "steps": 4, "delays": {1: [9000]}},
+    ]:
         ranks = Run(**{**small, **other}).traces()
         yield from (joined(ranks), joined(ranks[:1]))
     one = joined(Run(**small, gloo=True).traces()[:1])
     yield gzip.compress(one, mtime=0)
     yield one.replace(b"aten::mm", b'a "quoted" C:\\name \xff').replace(b'"args":{}', b'"args":{"a":nan}')
-    merged = [{**event, "args": {**event["args"], "rank": rank}}
-              for rank, trace in enumerate(Run(**small, gloo=True).traces()) for event in trace["traceEvents"]]
+    merged = [
+        {**event, "args": {**event["args"], "rank": rank}}
+        for rank, trace in enumerate(Run(**small, gloo=True).traces())
+        for event in trace["traceEvents"]
+    ]
     yield joined([{"traceEvents": merged}])
     ddp = recorded(lambda job: job.ddp_pass(sizes=(1, 8)), steps=3)
     yield joined(ddp)
@@ -56,8 +64,11 @@ def traces() -> Iterator[bytes]:
     fsdp = recorded(Job.fsdp_pass)
     yield joined(fsdp)
     yield joined([{**fsdp[0], "deviceProperties": [{"totalGlobalMem": 2**34}]}])
-    for mesh in (Mesh(stages=2, layers=1, micro_batches=2), Mesh(shards=2, layers=2),
-                 Mesh(replicas=2, tensor=2, layers=1)):
+    for mesh in (
+        Mesh(stages=2, layers=1, micro_batches=2),
+        Mesh(shards=2, layers=2),
+        Mesh(replicas=2, tensor=2, layers=1),
+    ):
         yield joined(recorded(mesh.run, mesh.ranks))
 
 
@@ -65,15 +76,40 @@ def control() -> Iterator[bytes]:
     """Has the messages of tests/unit/distributed/control/message_test.cpp, alone and framed."""
     protocol = int(re.findall(r"kProtocol = (\d+)", (ROOT / "bench/distributed/control/message.hpp").read_text())[0])
     messages: list[list[int | str]] = [
-        ["mergewise-hello", protocol, "token", "instance", 1, 2, "boot", 42, "node", "10.0.0.1", 1, 0, "",
-         "job", 1, "config", "1"],
-        [0, "10.0.0.1", 2, "node0", "node1", 1], [1, "a reason"], ["measuring", 17], [7, 3, 1, "a body"],
+        [
+            "mergewise-hello",
+            protocol,
+            "token",
+            "instance",
+            1,
+            2,
+            "boot",
+            42,
+            "node",
+            "10.0.0.1",
+            1,
+            0,
+            "",
+            "job",
+            1,
+            "config",
+            "1",
+        ],
+        [0, "10.0.0.1", 2, "node0", "node1", 1],
+        [1, "a reason"],
+        ["measuring", 17],
+        [7, 3, 1, "a body"],
         [7, 0, "a reply"],
-        [1, 2, 0, 1, "ranks died"], [2, "10.0.0.1", 24, 0, 4000, "fd00::1", 64, 1, 0], [1, 1, "+-"]]
+        [1, 2, 0, 1, "ranks died"],
+        [2, "10.0.0.1", 24, 0, 4000, "fd00::1", 64, 1, 0],
+        [1, 1, "+-"],
+    ]
     stream = b""
     for kind, fields in enumerate(messages, 1):
-        body = b"".join(struct.pack("<q", one) if isinstance(one, int) else struct.pack("<q", len(one)) + one.encode()
-                        for one in fields)
+        body = b"".join(
+            struct.pack("<q", one) if isinstance(one, int) else struct.pack("<q", len(one)) + one.encode()
+            for one in fields
+        )
         stream += struct.pack("<IB", len(body), kind) + body
         yield body
     yield stream

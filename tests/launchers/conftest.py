@@ -35,15 +35,24 @@ def environment() -> Iterator[dict[str, str]]:
     with tempfile.TemporaryDirectory(prefix="launchers-") as name:
         prefix = Path(name)
         prefix.chmod(0o755)
-        subprocess.run(["cmake", "--install", ROOT / "build/release", "--prefix", prefix, "--component", "Unspecified"],
-                       check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            ["cmake", "--install", ROOT / "build/release", "--prefix", prefix, "--component", "Unspecified"],
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
         (prefix / "bin/ssh").write_text(SSH)
         (prefix / "bin/ssh").chmod(0o755)
         (prefix / "bin/torchrun").symlink_to(Path(NEW_TORCH_PYTHON).with_name("torchrun"))
-        yield {"PATH": f"{prefix}/bin:{os.environ['PATH']}:/usr/sbin", "HOME": name, "TMPDIR": name,
-               "CUDA_VISIBLE_DEVICES": "", "MERGEWISE_REPORT": "off",
-               "OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1",
-               "OMPI_MCA_rmaps_base_oversubscribe": "1"}
+        yield {
+            "PATH": f"{prefix}/bin:{os.environ['PATH']}:/usr/sbin",
+            "HOME": name,
+            "TMPDIR": name,
+            "CUDA_VISIBLE_DEVICES": "",
+            "MERGEWISE_REPORT": "off",
+            "OMPI_ALLOW_RUN_AS_ROOT": "1",
+            "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1",
+            "OMPI_MCA_rmaps_base_oversubscribe": "1",
+        }
 
 
 @pytest.fixture(scope="session")
@@ -59,12 +68,18 @@ def sandbox(environment: dict[str, str]) -> Iterator[Sandbox]:
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
     """Has the files that the page names. The profile brings its costs, so that no time goes into calibrating."""
-    profile = {"schema": "mergewise/profile/1", "name": "tiny", "forward_ns": 1000,
-               "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}],
-               "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}
+    profile = {
+        "schema": "mergewise/profile/1",
+        "name": "tiny",
+        "forward_ns": 1000,
+        "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1000}],
+        "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1},
+    }
     (tmp_path / "tiny.json").write_text(json.dumps(profile))
-    (tmp_path / "bench.yaml").write_text("name: bench\nworkloads: [{profile: tiny.json}]\nstrategies: [single]\n"
-                                         "ranks: [2, 4]\niterations: {block: 1, max: 2}\n")
+    (tmp_path / "bench.yaml").write_text(
+        "name: bench\nworkloads: [{profile: tiny.json}]\nstrategies: [single]\n"
+        "ranks: [2, 4]\niterations: {block: 1, max: 2}\n"
+    )
     # This file takes the place of the built-in config that examples/cluster runs, which needs GPUs.
     (tmp_path / "cluster.yaml").write_text((tmp_path / "bench.yaml").read_text().replace("[2, 4]", "all"))
     (tmp_path / "hosts").write_text("localhost slots=2\nfar slots=2\n")

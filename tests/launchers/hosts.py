@@ -41,8 +41,9 @@ class Hosts:
         return self
 
     def ip(self, host: int | str, *commands: str) -> None:
-        subprocess.run(["ip", "-n", f"{self.tag}-{host}", "-batch", "-"], input="\n".join(commands), text=True,
-                       check=True)
+        subprocess.run(
+            ["ip", "-n", f"{self.tag}-{host}", "-batch", "-"], input="\n".join(commands), text=True, check=True
+        )
 
     def shell(self, host: int | str, script: str) -> str:
         return subprocess.check_output(["ip", "netns", "exec", f"{self.tag}-{host}", "sh", "-ec", script], text=True)
@@ -50,21 +51,32 @@ class Hosts:
     def plug(self, name: str, address: str, first: int = 1) -> None:
         """Gives every host this interface. `address` has a place for a number, which counts up from `first`."""
         for host in range(self.count):
-            self.ip("switch", f"link add {name}p{host} type veth peer name {name} netns {self.tag}-{host}",
-                    f"link set {name}p{host} master br0 up")
+            self.ip(
+                "switch",
+                f"link add {name}p{host} type veth peer name {name} netns {self.tag}-{host}",
+                f"link set {name}p{host} master br0 up",
+            )
             self.ip(host, f"address add {address.format(first + host)} dev {name}", f"link set {name} up")
 
     def add_sink(self, host: int) -> None:
         """An interface, and routing table 100, in which packets vanish."""
-        self.ip(host, "link add sink type veth peer name sinkend", "link set sink arp off up", "link set sinkend up",
-                "route add default dev sink table 100")
+        self.ip(
+            host,
+            "link add sink type veth peer name sinkend",
+            "link set sink arp off up",
+            "link set sinkend up",
+            "route add default dev sink table 100",
+        )
 
     def firewall(self, host: int, other: int, action: str = "lookup 100") -> None:
         """Stops the TCP packets from one host to the other, except those of the rendezvous's port."""
         self.add_sink(host)
-        self.ip(host, f"rule add prio 10 ipproto tcp dport {PORT} lookup main",
-                f"rule add prio 11 ipproto tcp sport {PORT} lookup main",
-                f"rule add prio 20 ipproto tcp to 10.88.0.{other + 1} {action}")
+        self.ip(
+            host,
+            f"rule add prio 10 ipproto tcp dport {PORT} lookup main",
+            f"rule add prio 11 ipproto tcp sport {PORT} lookup main",
+            f"rule add prio 20 ipproto tcp to 10.88.0.{other + 1} {action}",
+        )
 
     def sent(self, host: int, name: str) -> int:
         return int(self.shell(host, f"cat /sys/class/net/{name}/statistics/tx_bytes"))
@@ -72,12 +84,27 @@ class Hosts:
     def start(self, *arguments: str, name: str = "h{}", **variables: str) -> None:
         self.ranks = []
         for rank in range(self.count):
-            environment = {"PATH": os.environ["PATH"], "MERGEWISE_REPORT": "off", "RANK": str(rank),
-                           "WORLD_SIZE": str(self.count), "MASTER_ADDR": "10.88.0.1", "MASTER_PORT": str(PORT),
-                           "SLURMD_NODENAME": name.format(rank), "OPENBLAS_NUM_THREADS": "1", **variables}
+            environment = {
+                "PATH": os.environ["PATH"],
+                "MERGEWISE_REPORT": "off",
+                "RANK": str(rank),
+                "WORLD_SIZE": str(self.count),
+                "MASTER_ADDR": "10.88.0.1",
+                "MASTER_PORT": str(PORT),
+                "SLURMD_NODENAME": name.format(rank),
+                "OPENBLAS_NUM_THREADS": "1",
+                **variables,
+            }
             with open(self.folder / f"out.{rank}", "w") as out, open(self.folder / f"err.{rank}", "w") as err:
-                self.ranks.append(subprocess.Popen(["ip", "netns", "exec", f"{self.tag}-{rank}", PROGRAM, *arguments],
-                                                   cwd=self.folder, env=environment, stdout=out, stderr=err))
+                self.ranks.append(
+                    subprocess.Popen(
+                        ["ip", "netns", "exec", f"{self.tag}-{rank}", PROGRAM, *arguments],
+                        cwd=self.folder,
+                        env=environment,
+                        stdout=out,
+                        stderr=err,
+                    )
+                )
 
     def log(self, rank: int) -> str:
         return "".join((self.folder / f"{stream}.{rank}").read_text() for stream in ("out", "err"))

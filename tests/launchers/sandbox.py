@@ -36,8 +36,24 @@ class Sandbox:
     def __init__(self, environment: dict[str, str]) -> None:
         self.environment = environment
         self.holder = subprocess.Popen(
-            ["unshare", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", START,
-             ROOT / "ci/slurm.sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment)
+            [
+                "unshare",
+                "--net",
+                "--uts",
+                "--pid",
+                "--fork",
+                "--kill-child",
+                "--mount-proc",
+                "bash",
+                "-c",
+                START,
+                ROOT / "ci/slurm.sh",
+            ],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            env=environment,
+        )
         assert self.holder.stdout is not None
         line = self.holder.stdout.readline()
         assert line.startswith("export SLURM_CONF="), "Slurm did not start"
@@ -48,9 +64,26 @@ class Sandbox:
         spaces = f"/proc/{self.holder.pid}/ns"
         script += AWAIT_JOBS
         return subprocess.run(
-            ["nsenter", f"--net={spaces}/net", f"--uts={spaces}/uts", f"--mount={spaces}/mnt",
-             f"--pid={spaces}/pid_for_children", "env", "-C", folder, "bash", "-ec", script],
-            stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=180, env=self.environment, check=False)
+            [
+                "nsenter",
+                f"--net={spaces}/net",
+                f"--uts={spaces}/uts",
+                f"--mount={spaces}/mnt",
+                f"--pid={spaces}/pid_for_children",
+                "env",
+                "-C",
+                folder,
+                "bash",
+                "-ec",
+                script,
+            ],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=180,
+            env=self.environment,
+            check=False,
+        )
 
     def close(self) -> None:
         try:

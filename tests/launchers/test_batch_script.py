@@ -13,7 +13,9 @@ def submit(sandbox: Sandbox, folder: Path, variables: str = "") -> tuple[int, st
     path = shlex.quote(str(Path(sys.executable).parent))
     done = sandbox.run(
         f"PATH=$PATH:{path} PYTHONPATH={shlex.quote(str(ROOT / 'reports'))} {variables} sbatch --gpus-per-node=0 "
-        f"--ntasks-per-node=1 --cpus-per-task=2 {shlex.quote(str(EXAMPLES / 'benchmark.sbatch'))}", folder)
+        f"--ntasks-per-node=1 --cpus-per-task=2 {shlex.quote(str(EXAMPLES / 'benchmark.sbatch'))}",
+        folder,
+    )
     assert done.returncode == 0, done.stderr
     job = done.stdout.split()[-1]
     state = sandbox.run(f"scontrol show job {job}", folder).stdout

@@ -59,8 +59,10 @@ def test_an_unknown_key_is_found_at_any_depth() -> None:
 def test_the_pods_of_the_pytorch_job_meet_by_the_operators_variables(sandbox: Sandbox, folder: Path) -> None:
     replicas = MANIFESTS["PyTorchJob"]["spec"]["pytorchReplicaSpecs"]
     pods = [command_of(replicas[role]) for role in ("Master", "Worker") for _ in range(replicas[role]["replicas"])]
-    lines = [f"RANK={rank} WORLD_SIZE={len(pods)} MASTER_ADDR=10.78.0.1 MASTER_PORT=23456 {pod} &"
-             for rank, pod in enumerate(pods)]
+    lines = [
+        f"RANK={rank} WORLD_SIZE={len(pods)} MASTER_ADDR=10.78.0.1 MASTER_PORT=23456 {pod} &"
+        for rank, pod in enumerate(pods)
+    ]
     done = sandbox.run("\n".join([*lines, "wait"]), folder)
     assert "Result: " in done.stdout, done.stderr
     assert [case["ranks"] for case in cases_in(folder)] == [4]
@@ -80,10 +82,19 @@ def test_the_train_job_is_what_the_model_describes() -> None:
 def pods_of_the_train_job(command: list[str]) -> str:
     """Runs the command with the variables that Kubeflow Trainer sets, and prints the exit codes."""
     trainer = MANIFESTS["TrainJob"]["spec"]["trainer"]
-    variables = (f"PET_NNODES={trainer['numNodes']} PET_NPROC_PER_NODE={trainer['numProcPerNode']} "
-                 "PET_MASTER_ADDR=10.78.0.1 PET_MASTER_PORT=29500")
-    return "\n".join([*(f"(PET_NODE_RANK={pod} {variables} {shlex.join(command)} || echo exit $?) &"
-                       for pod in range(trainer["numNodes"])), "wait"])
+    variables = (
+        f"PET_NNODES={trainer['numNodes']} PET_NPROC_PER_NODE={trainer['numProcPerNode']} "
+        "PET_MASTER_ADDR=10.78.0.1 PET_MASTER_PORT=29500"
+    )
+    return "\n".join(
+        [
+            *(
+                f"(PET_NODE_RANK={pod} {variables} {shlex.join(command)} || echo exit $?) &"
+                for pod in range(trainer["numNodes"])
+            ),
+            "wait",
+        ]
+    )
 
 
 @pytest.mark.nightly

@@ -21,7 +21,13 @@ def hosts_of(command: str) -> tuple[str, str]:
 
 def test_the_page_shows_every_launcher() -> None:
     assert {command.split()[0] for command in COMMANDS} >= {
-        "srun", "sbatch", "salloc", "mpirun", "mpiexec.hydra", "torchrun"}
+        "srun",
+        "sbatch",
+        "salloc",
+        "mpirun",
+        "mpiexec.hydra",
+        "torchrun",
+    }
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: "_".join(command.split()[:4]))
@@ -37,11 +43,16 @@ def test_a_command_of_the_page_measures_on_the_launchers_hosts(sandbox: Sandbox,
 
 
 def test_packed_fills_one_node_and_is_flagged(sandbox: Sandbox, folder: Path) -> None:
-    done = sandbox.run("echo 'placement: packed' >>bench.yaml\n"
-                       "srun -K -N2 --ntasks-per-node=2 --mpi=pmi2 -m cyclic mergewise run bench.yaml", folder)
+    done = sandbox.run(
+        "echo 'placement: packed' >>bench.yaml\n"
+        "srun -K -N2 --ntasks-per-node=2 --mpi=pmi2 -m cyclic mergewise run bench.yaml",
+        folder,
+    )
     assert done.returncode == 0, done.stderr
     assert [(case["hosts"], "one_host" in case["flags"]) for case in cases_in(folder)] == [
-        (["n1", "n1"], True), (["n1", "n2", "n1", "n2"], False)]
+        (["n1", "n1"], True),
+        (["n1", "n2", "n1", "n2"], False),
+    ]
     schema = json.loads((ROOT / "docs/schema/result.schema.json").read_text())
     jsonschema.validate(cases_in(folder), {"$defs": schema["$defs"], **schema["properties"]["cases"]})
 
@@ -64,22 +75,32 @@ def in_a_pty(options: str, typed: str) -> str:
     return f"echo '{typed}; exit' | script -qec 'srun {options} --pty bash --norc -i' /dev/null"
 
 
-@pytest.mark.parametrize("command", [
-    in_a_pty("-n2 --mpi=pmi2", "mergewise run bench.yaml"),
-    pytest.param(in_a_pty("-n1", "mergewise run bench.yaml --ranks 4"), marks=pytest.mark.nightly),
-    "srun -n1 mergewise run bench.yaml --ranks 4",
-], ids=["pty_of_two_tasks", "pty", "one_task"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        in_a_pty("-n2 --mpi=pmi2", "mergewise run bench.yaml"),
+        pytest.param(in_a_pty("-n1", "mergewise run bench.yaml --ranks 4"), marks=pytest.mark.nightly),
+        "srun -n1 mergewise run bench.yaml --ranks 4",
+    ],
+    ids=["pty_of_two_tasks", "pty", "one_task"],
+)
 def test_a_task_without_peers_starts_local_ranks(sandbox: Sandbox, folder: Path, command: str) -> None:
     done = sandbox.run(command, folder)
     assert done.returncode == 0, done.stdout + done.stderr
     assert [(case["ranks"], "one_host" in case["flags"]) for case in cases_in(folder)] == [(2, True), (4, True)]
 
 
-@pytest.mark.parametrize("command", [
-    in_a_pty("-N2 --ntasks-per-node=2", "srun --overlap mergewise run bench.yaml"),
-    pytest.param("script -qec 'srun -N2 --ntasks-per-node=2 --pty mergewise run bench.yaml' /dev/null",
-                 marks=pytest.mark.nightly),
-], ids=["srun_in_the_shell", "no_shell"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        in_a_pty("-N2 --ntasks-per-node=2", "srun --overlap mergewise run bench.yaml"),
+        pytest.param(
+            "script -qec 'srun -N2 --ntasks-per-node=2 --pty mergewise run bench.yaml' /dev/null",
+            marks=pytest.mark.nightly,
+        ),
+    ],
+    ids=["srun_in_the_shell", "no_shell"],
+)
 def test_tasks_are_ranks_although_there_is_a_pty(sandbox: Sandbox, folder: Path, command: str) -> None:
     done = sandbox.run(command, folder)
     assert done.returncode == 0, done.stdout + done.stderr

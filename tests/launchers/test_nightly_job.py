@@ -54,13 +54,25 @@ class Site:
 def site(sandbox: Sandbox, tmp_path: Path) -> Iterator[Site]:
     """Each of the two workloads sends 24 KiB in a step of 300 ms, so compute hides nearly all communication."""
     for name in ("first", "second"):
-        (tmp_path / f"{name}.json").write_text(json.dumps({
-            "schema": "mergewise/profile/1", "name": name, "ranks": 2, "forward_ns": 0,
-            "tensors": [{"name": "early", "bytes": 24576, "backward_ns": 1e6},
-                        {"name": "late", "bytes": 4, "backward_ns": 3e8}],
-            "all_reduce": {"model": "linear", "a_ns": 1e6, "b_ns_per_byte": 2000}}))
-    (tmp_path / "site.yaml").write_text("name: site\nworkloads: [{profile: first.json}, {profile: second.json}]\n"
-                                        "strategies: [wfbp]\nranks: [2]\niterations: {block: 1, max: 2}\n")
+        (tmp_path / f"{name}.json").write_text(
+            json.dumps(
+                {
+                    "schema": "mergewise/profile/1",
+                    "name": name,
+                    "ranks": 2,
+                    "forward_ns": 0,
+                    "tensors": [
+                        {"name": "early", "bytes": 24576, "backward_ns": 1e6},
+                        {"name": "late", "bytes": 4, "backward_ns": 3e8},
+                    ],
+                    "all_reduce": {"model": "linear", "a_ns": 1e6, "b_ns_per_byte": 2000},
+                }
+            )
+        )
+    (tmp_path / "site.yaml").write_text(
+        "name: site\nworkloads: [{profile: first.json}, {profile: second.json}]\n"
+        "strategies: [wfbp]\nranks: [2]\niterations: {block: 1, max: 2}\n"
+    )
     recipe = (ROOT / "examples/ci/slurm-cluster.sh").read_text()
     (tmp_path / "slurm-cluster.sh").write_text(recipe.replace("history check", f"history {CHECK}"))
     own = Site(sandbox, tmp_path)
@@ -81,12 +93,15 @@ def test_the_job_is_green_only_while_the_cluster_is_fine(site: Site) -> None:
     assert site.night(f"SLURM_TASK_PROLOG=$PWD/prolog {SUBMIT}") == 3 and "its job failed" in site.log, site.log
 
     # Slurm kills the job once its first workload is finished, and starts it again.
-    assert site.night(f"""{SUBMIT} | tee submitted
+    assert (
+        site.night(f"""{SUBMIT} | tee submitted
         job=$(awk '{{print $NF}}' submitted)
         until grep -qs '"status": *"ok"' out/$job/result.json; do sleep 0.05; done
         scontrol requeue $job
         until squeue -h -j $job -t pending | grep -q .; do sleep 0.1; done
-        scontrol update job=$job StartTime=now""") == 0, site.log
+        scontrol update job=$job StartTime=now""")
+        == 0
+    ), site.log
     assert "resuming after 1 finished" in site.log, site.log
     assert len(site.history("list")["entries"]) == 11
     for workload in ("first", "second"):
@@ -99,8 +114,10 @@ def test_the_job_is_green_only_while_the_cluster_is_fine(site: Site) -> None:
     site.set_link("3mbit")
     assert site.night(SUBMIT_WITH_STRATEGY) == 1 and "the step did not suffer" in site.log, site.log
     verdicts = site.verdicts(1)
-    assert {verdicts["collectives of wfbp on first, batch 1, 2 ranks"],
-            verdicts["all_reduce of 4 KiB, back_to_back, 2 ranks"]} == {"slower"}
+    assert {
+        verdicts["collectives of wfbp on first, batch 1, 2 ranks"],
+        verdicts["all_reduce of 4 KiB, back_to_back, 2 ranks"],
+    } == {"slower"}
     assert site.night(SUBMIT_WITH_STRATEGY) == 1, site.log
     assert "collectives of wfbp on first" in site.shell(ACCEPT)
     assert site.night(SUBMIT_WITH_STRATEGY) == 0, site.log

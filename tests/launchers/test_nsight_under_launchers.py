@@ -10,8 +10,9 @@ from sandbox import ROOT, Sandbox, cases_in
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("launcher", ["srun -K -N2 --ntasks-per-node=2", "mpirun -n 4",
-                                      "torchrun --nproc-per-node 4 --no-python"])
+@pytest.mark.parametrize(
+    "launcher", ["srun -K -N2 --ntasks-per-node=2", "mpirun -n 4", "torchrun --nproc-per-node 4 --no-python"]
+)
 def test_each_rank_writes_its_own_profile(sandbox: Sandbox, folder: Path, launcher: str) -> None:
     (arguments,) = re.findall(r"(?m)^    srun .* nsys (profile .*)$", (ROOT / "docs/nsight.md").read_text())
     done = sandbox.run(f"{launcher} {installed_nsys()} {arguments}", folder)

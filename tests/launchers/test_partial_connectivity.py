@@ -160,8 +160,9 @@ def test_a_firewall_is_named_by_all_ranks_of_a_run(hosts: Hosts) -> None:
         assert "no answer from h1 to h0 at 10.88.0.1: a firewall" in log and "open the TCP ports" in log, log
 
 
-@pytest.mark.parametrize(("action", "words"), [
-    ("prohibit", "no route"), pytest.param("lookup 100", "no answer", marks=nightly)])
+@pytest.mark.parametrize(
+    ("action", "words"), [("prohibit", "no route"), pytest.param("lookup 100", "no answer", marks=nightly)]
+)
 def test_a_check_names_a_pair_that_is_not_in_the_ring(hosts: Hosts, action: str, words: str) -> None:
     hosts.make(4).firewall(3, 1, action)
     (finding,) = check(hosts, "--timeout", "10s")["findings"]

@@ -14,7 +14,13 @@ RUN = "mergewise run bench.yaml"
 def on_hosts(script: str, environment: dict[str, str], folder: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [ROOT / "ci/cluster.sh", "4", "1gbit", "--", "bash", "-c", f"export SLURMD_NODENAME=h$RANK; {script}"],
-        cwd=folder, env=environment, capture_output=True, text=True, timeout=180, check=False)
+        cwd=folder,
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=180,
+        check=False,
+    )
 
 
 def ranks_that_say(words: str, done: subprocess.CompletedProcess[str]) -> set[str]:
@@ -26,13 +32,17 @@ def renamed(rank: int) -> str:
     return f"[ $RANK != {rank} ] || {{ ip link set eth0 down; ip link set eth0 name ens1 up; }};"
 
 
-@pytest.mark.parametrize(("script", "expected"), [
-    (f"{RUN} --interface lo", "rank 0 on h0 is to use the loopback address 127.0.0.1, which rank 1 on h1 cannot"),
-    (f"{RUN} --interface lo --rendezvous file:meet", "rank 0 on h0 is to use the loopback address"),
-    (f"{renamed(2)} {RUN} --interface eth0", "rank 2 on h2: no network interface 'eth0'"),
-    (f"{renamed(0)} {RUN} --interface eth0", "rank 0 on h0: no network interface 'eth0'"),
-    (f"MASTER_ADDR=10.77.0.3 {RUN}", "is on h2, the host of rank 2, but rank 0 runs on h0"),
-], ids=["loopback", "loopback_by_file", "interface", "interface_of_rank_0", "master"])
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        (f"{RUN} --interface lo", "rank 0 on h0 is to use the loopback address 127.0.0.1, which rank 1 on h1 cannot"),
+        (f"{RUN} --interface lo --rendezvous file:meet", "rank 0 on h0 is to use the loopback address"),
+        (f"{renamed(2)} {RUN} --interface eth0", "rank 2 on h2: no network interface 'eth0'"),
+        (f"{renamed(0)} {RUN} --interface eth0", "rank 0 on h0: no network interface 'eth0'"),
+        (f"MASTER_ADDR=10.77.0.3 {RUN}", "is on h2, the host of rank 2, but rank 0 runs on h0"),
+    ],
+    ids=["loopback", "loopback_by_file", "interface", "interface_of_rank_0", "master"],
+)
 def test_all_ranks_name_the_mistake(environment: dict[str, str], folder: Path, script: str, expected: str) -> None:
     done = on_hosts(script, environment, folder)
     assert done.returncode == 2 and ranks_that_say(expected, done) == set("0123"), done.stderr
@@ -59,8 +69,11 @@ def test_a_name_that_stands_for_loopback_is_named_by_all(environment: dict[str, 
 
 def test_gradients_may_take_another_network_than_the_meeting(environment: dict[str, str], folder: Path) -> None:
     second = "10.77.1.$((RANK + 1))"
-    done = on_hosts(f"ip address add {second}/24 dev eth0 label eth0:fast && unset SLURMD_NODENAME && "
-                    f"{RUN} --interface eth0:fast", environment, folder)
+    done = on_hosts(
+        f"ip address add {second}/24 dev eth0 label eth0:fast && unset SLURMD_NODENAME && {RUN} --interface eth0:fast",
+        environment,
+        folder,
+    )
     assert done.returncode == 0, done.stderr
     for case in cases_in(folder):
         assert "10.77.1.1" in case["communicator"]

@@ -31,10 +31,17 @@ def profile_of(model, ratio, ranks=2):
     def line(latency_ns, ns_per_byte):
         return {"model": "linear", "a_ns": latency_ns, "b_ns_per_byte": ns_per_byte}
 
-    return {"schema": "mergewise/profile/1", "name": model, "ranks": ranks, "param_dtype": "fp32", "tensors": tensors,
-            "forward_ns": sum(tensor["forward_ns"] for tensor in tensors), "all_reduce": line(LATENCY_NS, NS_PER_BYTE),
-            "reduce_scatter": line(LATENCY_NS / 2, NS_PER_BYTE / 2),
-            "all_gather": line(LATENCY_NS / 2, NS_PER_BYTE / 2 * ranks)}
+    return {
+        "schema": "mergewise/profile/1",
+        "name": model,
+        "ranks": ranks,
+        "param_dtype": "fp32",
+        "tensors": tensors,
+        "forward_ns": sum(tensor["forward_ns"] for tensor in tensors),
+        "all_reduce": line(LATENCY_NS, NS_PER_BYTE),
+        "reduce_scatter": line(LATENCY_NS / 2, NS_PER_BYTE / 2),
+        "all_gather": line(LATENCY_NS / 2, NS_PER_BYTE / 2 * ranks),
+    }
 
 
 def plan_for(directory, profile, *flags, **options):

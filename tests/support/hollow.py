@@ -27,19 +27,29 @@ def gpu_variables(build, directory, gpus, capability):
     speed = 16 if capability >= 80 else 8
     cards = "".join(
         f'<pci busid="0000:{16 + gpu:02x}:00.0" class="0x030200" link_speed="{speed}.0 GT/s PCIe" link_width="16">'
-        f'<gpu dev="{gpu}" sm="{capability}">{link}</gpu></pci>' for gpu in range(gpus))
+        f'<gpu dev="{gpu}" sm="{capability}">{link}</gpu></pci>'
+        for gpu in range(gpus)
+    )
     topology = directory / "topology.xml"
-    topology.write_text('<system version="1"><cpu numaid="0" arch="x86_64" vendor="GenuineIntel" familyid="6" '
-                        f'modelid="143">{cards}</cpu></system>')
-    return LOCAL_ONLY | {"LD_PRELOAD": str(build / "hollow/libnvidia-ml.so.1"), "NCCL_TOPO_FILE": str(topology),
-                         "HOLLOW_GPUS": str(gpus), "HOLLOW_NVSWITCH": str(int(nvswitch))}
+    topology.write_text(
+        '<system version="1"><cpu numaid="0" arch="x86_64" vendor="GenuineIntel" familyid="6" '
+        f'modelid="143">{cards}</cpu></system>'
+    )
+    return LOCAL_ONLY | {
+        "LD_PRELOAD": str(build / "hollow/libnvidia-ml.so.1"),
+        "NCCL_TOPO_FILE": str(topology),
+        "HOLLOW_GPUS": str(gpus),
+        "HOLLOW_NVSWITCH": str(int(nvswitch)),
+    }
 
 
 def clock_variables(build, directory, gpus, model):
     """Call this again for each run, because the ranks need a new file."""
     (directory / "clock").unlink(missing_ok=True)
     return gpu_variables(build, directory, gpus, {"h100": 90, "t4": 75}[model]) | {
-        "HOLLOW_CLOCK": model, "HOLLOW_CLOCK_FILE": str(directory / "clock")}
+        "HOLLOW_CLOCK": model,
+        "HOLLOW_CLOCK_FILE": str(directory / "clock"),
+    }
 
 
 def main():

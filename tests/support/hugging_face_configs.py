@@ -6,9 +6,17 @@ from pathlib import Path
 
 
 def decoder(family: str, layers: int, hidden: int, inner: int, heads: int, key_heads: int, words: int, **more) -> dict:
-    return {"architectures": [f"{family}ForCausalLM"], "model_type": family.lower(), "num_hidden_layers": layers,
-            "hidden_size": hidden, "intermediate_size": inner, "num_attention_heads": heads,
-            "num_key_value_heads": key_heads, "vocab_size": words, **more}
+    return {
+        "architectures": [f"{family}ForCausalLM"],
+        "model_type": family.lower(),
+        "num_hidden_layers": layers,
+        "hidden_size": hidden,
+        "intermediate_size": inner,
+        "num_attention_heads": heads,
+        "num_key_value_heads": key_heads,
+        "vocab_size": words,
+        **more,
+    }
 
 
 CONFIGS = {
@@ -18,7 +26,8 @@ CONFIGS = {
     "Qwen2.5-7B": decoder("Qwen2", 28, 3584, 18944, 28, 4, 152064),
     "Qwen3-0.6B": decoder("Qwen3", 28, 1024, 3072, 16, 8, 151936, tie_word_embeddings=True),
     "GPT-2": {"architectures": ["GPT2LMHeadModel"], "model_type": "gpt2"},
-    "BERT": {"architectures": ["BertForMaskedLM"], "model_type": "bert"}}
+    "BERT": {"architectures": ["BertForMaskedLM"], "model_type": "bert"},
+}
 
 
 def write_config(directory: Path, config: dict) -> Path:

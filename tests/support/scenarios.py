@@ -28,9 +28,14 @@ class ForkServer:
     def __init__(self, python):
         self.log = tempfile.TemporaryFile("w+")  # noqa: SIM115
         self.process = subprocess.Popen(
-            [python, HELPERS / "fork_server.py"], stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE, stderr=self.log, text=True, start_new_session=True,
-            env={**rank_environment(), "GLOO_SOCKET_IFNAME": "lo"})
+            [python, HELPERS / "fork_server.py"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self.log,
+            text=True,
+            start_new_session=True,
+            env={**rank_environment(), "GLOO_SOCKET_IFNAME": "lo"},
+        )
 
     def ask(self, request):
         """Returns None, or why the scenario failed."""
@@ -71,14 +76,26 @@ def _run(python, script, ranks, seconds, *arguments):
         _servers[python] = ForkServer(python)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         try:
-            failure = _servers[python].ask({"script": str(HELPERS / script), "directory": directory,
-                                            "ranks": ranks, "seconds": seconds, "arguments": arguments,
-                                            "port": free_port()})
+            failure = _servers[python].ask(
+                {
+                    "script": str(HELPERS / script),
+                    "directory": directory,
+                    "ranks": ranks,
+                    "seconds": seconds,
+                    "arguments": arguments,
+                    "port": free_port(),
+                }
+            )
         except BaseException:
             _close_servers()  # The next scenario would get this one's answer.
             raise
-        logs, findings = ([file.read_text(errors="replace") if file.exists() else "" for file in
-                           (Path(directory, f"{rank}.{kind}") for rank in range(ranks))] for kind in ("log", "json"))
+        logs, findings = (
+            [
+                file.read_text(errors="replace") if file.exists() else ""
+                for file in (Path(directory, f"{rank}.{kind}") for rank in range(ranks))
+            ]
+            for kind in ("log", "json")
+        )
     if not failure and not all(findings):
         failure = f"rank {findings.index('')} ended without a report"
     return failure, logs, findings
@@ -95,8 +112,14 @@ def scenarios_of(script, ranks=2, python=NEW_TORCH_PYTHON, seconds=SECONDS):
             skip_or_fail(f"there is no {python} with PyTorch: run ci/setup.sh --tests")
         failure, logs, findings = _run(python, script, ranks, seconds, str(name), *map(str, arguments))
         if failure:
-            raise AssertionError("\n".join([f"The scenario {name!r} of {script} failed: {failure}",
-                                            *(f"--- rank {rank}\n{log[-6000:]}" for rank, log in enumerate(logs))]))
+            raise AssertionError(
+                "\n".join(
+                    [
+                        f"The scenario {name!r} of {script} failed: {failure}",
+                        *(f"--- rank {rank}\n{log[-6000:]}" for rank, log in enumerate(logs)),
+                    ]
+                )
+            )
         return [json.loads(text) for text in findings]
 
     return findings_in

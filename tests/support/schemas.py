@@ -10,7 +10,8 @@ from referencing import Registry, Resource
 
 SCHEMAS: dict[str, dict[str, Any]] = {
     path.name.partition(".")[0]: json.loads(path.read_text(encoding="utf-8"))
-    for path in sorted(Path(__file__).resolve().parents[2].glob("docs/schema/*.schema.json"))}
+    for path in sorted(Path(__file__).resolve().parents[2].glob("docs/schema/*.schema.json"))
+}
 
 
 def validator(name: str) -> Draft202012Validator:

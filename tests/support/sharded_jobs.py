@@ -24,8 +24,25 @@ def mergewise(*arguments):
 
 def advice_for(directory, model, share, *flags):
     """The GPU has this share of the memory that DDP needs, and the network is slow enough for bytes to matter."""
-    command = ("simulate", "--model", model, "--sequence-length", 64, "--nodes", 2, "--gpus-per-node", 2,
-               "--network-gbps", 0.001, "--strategy", "ddp", "--no-report", "--out", directory / "out", *flags)
+    command = (
+        "simulate",
+        "--model",
+        model,
+        "--sequence-length",
+        64,
+        "--nodes",
+        2,
+        "--gpus-per-node",
+        2,
+        "--network-gbps",
+        0.001,
+        "--strategy",
+        "ddp",
+        "--no-report",
+        "--out",
+        directory / "out",
+        *flags,
+    )
     needed = mergewise(*command, "--gpu", "a100")["cases"][0]["memory"]["needed_bytes"]
     text = (ROOT / "configs/accelerators/a100.yaml").read_text()
     (directory / "a100.yaml").write_text(re.sub(r"(?m)^memory_bytes:.*", f"memory_bytes: {int(share * needed)}", text))

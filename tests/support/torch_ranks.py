@@ -21,8 +21,13 @@ PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mer
 
 
 def rank_environment():
-    return {**os.environ, "PYTHONPATH": str(ROOT / "reports"), "OMP_NUM_THREADS": "1", "HF_HUB_OFFLINE": "1",
-            "CUDA_VISIBLE_DEVICES": ""}
+    return {
+        **os.environ,
+        "PYTHONPATH": str(ROOT / "reports"),
+        "OMP_NUM_THREADS": "1",
+        "HF_HUB_OFFLINE": "1",
+        "CUDA_VISIBLE_DEVICES": "",
+    }
 
 
 def free_port():
@@ -35,14 +40,26 @@ def run_ranks(python, size, directory, script, *arguments, timeout=900):
     """Each rank writes DIRECTORY/RANK.json. Returns the contents of these files."""
     if not Path(python).exists():
         skip_or_fail(f"there is no {python} with PyTorch: run ci/setup.sh --tests")
-    shared = {**rank_environment(), "MERGEWISE_CACHE": str(directory / "cache"), "MASTER_ADDR": "127.0.0.1",
-              "MASTER_PORT": free_port(), "WORLD_SIZE": str(size), "LOCAL_WORLD_SIZE": str(size)}
+    shared = {
+        **rank_environment(),
+        "MERGEWISE_CACHE": str(directory / "cache"),
+        "MASTER_ADDR": "127.0.0.1",
+        "MASTER_PORT": free_port(),
+        "WORLD_SIZE": str(size),
+        "LOCAL_WORLD_SIZE": str(size),
+    }
     started = []
     for rank in range(size):
         with open(directory / f"{rank}.log", "w") as log:
-            started.append(subprocess.Popen([python, HELPERS / script, directory, *arguments],
-                                            cwd=directory, stdout=log, stderr=log,
-                                            env={**shared, "RANK": str(rank), "LOCAL_RANK": str(rank)}))
+            started.append(
+                subprocess.Popen(
+                    [python, HELPERS / script, directory, *arguments],
+                    cwd=directory,
+                    stdout=log,
+                    stderr=log,
+                    env={**shared, "RANK": str(rank), "LOCAL_RANK": str(rank)},
+                )
+            )
     end = time.monotonic() + timeout
     try:
         while not any(codes := [process.poll() for process in started]) and None in codes and time.monotonic() < end:

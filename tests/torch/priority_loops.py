@@ -16,9 +16,12 @@ import train_with_priority as example
 from torch import nn
 
 RANK = int(os.environ.get("RANK", 0))
-CHANGES = {"clamped": lambda weight: weight.grad.data.clamp_(-1e-3, 1e-3),
-           "replaced": lambda weight: setattr(weight, "grad", weight.grad / 4),
-           "dropped": lambda weight: setattr(weight, "grad", None), "zeroed": lambda weight: weight.grad.zero_()}
+CHANGES = {
+    "clamped": lambda weight: weight.grad.data.clamp_(-1e-3, 1e-3),
+    "replaced": lambda weight: setattr(weight, "grad", weight.grad / 4),
+    "dropped": lambda weight: setattr(weight, "grad", None),
+    "zeroed": lambda weight: weight.grad.zero_(),
+}
 
 
 class Net(nn.Module):
@@ -104,14 +107,25 @@ def train(loop, plan):
 def write_profile():
     model, tensors = Net(), []
     for name, parameter in model.named_parameters():
-        parameter.register_post_accumulate_grad_hook(lambda own, name=name: tensors.append(
-            {"name": name, "bytes": own.nbytes, "backward_ns": 1000 * own.nbytes}))
+        parameter.register_post_accumulate_grad_hook(
+            lambda own, name=name: tensors.append({"name": name, "bytes": own.nbytes, "backward_ns": 1000 * own.nbytes})
+        )
     model(torch.randn(2, 4, 16)).sum().backward()
     half = {"model": "linear", "a_ns": 50_000, "b_ns_per_byte": 750}
-    Path("profile.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "net", "ranks": 3, "tensors": tensors,
-        "forward_ns": sum(tensor["backward_ns"] for tensor in tensors) / 2, "reduce_scatter": half, "all_gather": half,
-        "all_reduce": {"model": "linear", "a_ns": 100_000, "b_ns_per_byte": 1500}}))
+    Path("profile.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "net",
+                "ranks": 3,
+                "tensors": tensors,
+                "forward_ns": sum(tensor["backward_ns"] for tensor in tensors) / 2,
+                "reduce_scatter": half,
+                "all_gather": half,
+                "all_reduce": {"model": "linear", "a_ns": 100_000, "b_ns_per_byte": 1500},
+            }
+        )
+    )
 
 
 def main():
@@ -122,8 +136,9 @@ def main():
         expected = train(loop, None)
         for path in sorted(Path().glob("*.plan")):
             change = train(loop, json.loads(path.read_text()))
-            found[f"{loop} {path.stem}"] = (change if isinstance(change, str)
-                                            else float((change - expected).norm() / expected.norm()))
+            found[f"{loop} {path.stem}"] = (
+                change if isinstance(change, str) else float((change - expected).norm() / expected.norm())
+            )
     if dist.get_rank() == 0:
         Path("found.json").write_text(json.dumps(found))
     dist.barrier()

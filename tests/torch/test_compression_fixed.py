@@ -8,8 +8,11 @@ FINDS = ["wrapped before", "wraps later", "wraps again", "compiled", "accumulate
 LIKE_THE_HOOK = ["int8", "int4", "fp16", "qsgd", "signsgd", "apart"]
 WITHOUT_SEARCH = ["during tune", "right after tune", "right before tune", "before tune"]
 RESUMES = ["resumes topk", "resumes int8", "resumes before a step", "resumes through tune"]
-STAYS_DENSE = {"own hook": "has the communication hook allreduce_hook", "ranks differ": "different arguments",
-               "cannot allocate": "rank 1 could not allocate"}
+STAYS_DENSE = {
+    "own hook": "has the communication hook allreduce_hook",
+    "ranks differ": "different arguments",
+    "cannot allocate": "rank 1 could not allocate",
+}
 
 of = scenarios_of("train_fixed.py")
 

@@ -7,11 +7,37 @@ import pytest
 from scenarios import scenarios_of
 
 # The value is the number of FSDP's units.
-WORKS = {**dict.fromkeys(["hsdp", "int4", "called before", "called late", "no shards", "replicate", "accumulates",
-                          "accumulates shards", "bf16", "fp16", "sum and factor", "zeros for unused", "compiled blocks",
-                          "no root", "tensor parallel", "own code"], 4), "pairs": 2}
-LEFT_ALONE = {"no replicas": "a mesh of two dimensions", "one replica": "a mesh of two dimensions",
-              "topk": "use 'int8' or 'int4'", "ranks differ": "different arguments", "fp64": "torch.float64"}
+WORKS = {
+    **dict.fromkeys(
+        [
+            "hsdp",
+            "int4",
+            "called before",
+            "called late",
+            "no shards",
+            "replicate",
+            "accumulates",
+            "accumulates shards",
+            "bf16",
+            "fp16",
+            "sum and factor",
+            "zeros for unused",
+            "compiled blocks",
+            "no root",
+            "tensor parallel",
+            "own code",
+        ],
+        4,
+    ),
+    "pairs": 2,
+}
+LEFT_ALONE = {
+    "no replicas": "a mesh of two dimensions",
+    "one replica": "a mesh of two dimensions",
+    "topk": "use 'int8' or 'int4'",
+    "ranks differ": "different arguments",
+    "fp64": "torch.float64",
+}
 
 of = scenarios_of("train_replicas.py", ranks=4)
 

@@ -28,8 +28,9 @@ def test_a_vote_from_before_a_restart_does_not_stand_in_for_a_missing_call():
     assert first["is_exact"] and second["is_exact"] and warnings_with("make the same call on all", second) == [True]
 
 
-@pytest.mark.parametrize("scenario", ["extra model", "extra ddp", "extra model, hsdp", "other class", "late to shard",
-                                      "blocked"])
+@pytest.mark.parametrize(
+    "scenario", ["extra model", "extra ddp", "extra model, hsdp", "other class", "late to shard", "blocked"]
+)
 def test_the_ranks_find_each_others_calls(scenario):
     compresses(scenario)
 
@@ -47,9 +48,16 @@ def test_a_change_while_a_part_is_frozen_loses_no_gradient(change):
         assert warnings_with("hook of yours", rank) == [True] * (change == "own hook" and index == 0)
 
 
-@pytest.mark.parametrize(("scenario", "words"), [
-    ("nested later", "sent twice"), ("nested before", "sent twice"), ("thawed too late", "does not average"),
-    ("unequal", "ranks 0 and 1 have different weights"), ("unequal, frozen", "different weights")])
+@pytest.mark.parametrize(
+    ("scenario", "words"),
+    [
+        ("nested later", "sent twice"),
+        ("nested before", "sent twice"),
+        ("thawed too late", "does not average"),
+        ("unequal", "ranks 0 and 1 have different weights"),
+        ("unequal, frozen", "different weights"),
+    ],
+)
 def test_a_mistake_gives_one_warning(scenario, words):
     compresses(scenario, words)
 

@@ -17,8 +17,14 @@ from chromium import Browser, find  # noqa: E402
 
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT / "reports"), "OMP_NUM_THREADS": "1"}
 # Where messages are summed, the order of the sum is Gloo's. All other variants must have the same bits.
-SUMMED = {"dense": 1e-6, "PyTorch fp16": 2e-3, "PyTorch PowerSGD rank 2": 1e-4, "randk 0.01": 1e-6, "fp16": 2e-3,
-          "bf16": 1e-2}
+SUMMED = {
+    "dense": 1e-6,
+    "PyTorch fp16": 2e-3,
+    "PyTorch PowerSGD rank 2": 1e-4,
+    "randk 0.01": 1e-6,
+    "fp16": 2e-3,
+    "bf16": 1e-2,
+}
 
 
 def launch(*commands):
@@ -70,7 +76,14 @@ def test_steps_rates_and_times_follow_from_the_losses(commands):
     assert rows["dense"] == ["100", "50.0 s (500 ms)", "50.0 s (500 ms)", "3.000", "", "50.0 %", "0.0039"]
     # It reaches the loss at the first evaluation after step 150 of 200, and its first 2 steps are dense.
     assert rows["PyTorch PowerSGD rank 2"] == [
-        "160", "4.2 s (20.0 ms)", "not timed", "4.500", "+50.0 % (+50.0 to +50.0)", "50.0 %", "0.00049"]
+        "160",
+        "4.2 s (20.0 ms)",
+        "not timed",
+        "4.500",
+        "+50.0 % (+50.0 to +50.0)",
+        "50.0 %",
+        "0.00049",
+    ]
     assert rows["topk 0.01 merged"][:2] == ["320", "9.6 s (30.0 ms)"]
     assert rows["topk 0.01 layer by layer"][:2] == ["not reached", "not reached (30.0 ms)"]
     assert rows["onebit"][3:] == ["diverged", "at every rate", "", "none"]
@@ -93,7 +106,8 @@ def test_the_winner_is_named_whoever_it_is(commands):
         "The best of Mergewise is topk 0.01 merged (9.6 s).",
         "At 1 Gbit/s, topk 0.01 merged (9.6 s) reaches the dense result first. The best without Mergewise is "
         "PyTorch fp16 (25.0 s). This leaves out PyTorch PowerSGD rank 2, for lack of a step time.",
-        "Merged top-k has a lower loss than layer-by-layer top-k in 3 of 3 pairs of runs."]
+        "Merged top-k has a lower loss than layer-by-layer top-k in 3 of 3 pairs of runs.",
+    ]
 
 
 def test_a_run_learns_or_ends_early(commands):
@@ -112,18 +126,31 @@ def test_the_command_shows_progress_and_resumes(commands):
 
 
 def test_a_chosen_variant_has_the_row_that_it_has_among_all(commands):
-    whole, chosen = ([line for line in commands[name]["out"].splitlines() if line.startswith("| ")][2:]
-                     for name in ("whole", "chosen"))
+    whole, chosen = (
+        [line for line in commands[name]["out"].splitlines() if line.startswith("| ")][2:]
+        for name in ("whole", "chosen")
+    )
     assert chosen == [whole[0], whole[7]] and chosen[1].startswith("| topk 0.01 compact |")
 
 
-@pytest.mark.parametrize(("case", "cause"), [
-    ("no images", "install Debian's dataset-fashion-mnist"), ("cut images", "313599 bytes of data, expected 313600"),
-    ("no text", "No such file"), ("short text", "has 9 characters"), ("other encoding", "save the text as UTF-8"),
-    ("few steps", "expected at least 10"), ("out is a file", "expected a writable directory"),
-    ("no times", "expected step times"), ("other model", "has 5 weights"), ("other ranks", "measured on 2 ranks"),
-    ("one rank", "expected 2 to 256"), ("times of 4", "on 4 ranks, expected 16"),
-    ("zero time", "expected a positive time")])
+@pytest.mark.parametrize(
+    ("case", "cause"),
+    [
+        ("no images", "install Debian's dataset-fashion-mnist"),
+        ("cut images", "313599 bytes of data, expected 313600"),
+        ("no text", "No such file"),
+        ("short text", "has 9 characters"),
+        ("other encoding", "save the text as UTF-8"),
+        ("few steps", "expected at least 10"),
+        ("out is a file", "expected a writable directory"),
+        ("no times", "expected step times"),
+        ("other model", "has 5 weights"),
+        ("other ranks", "measured on 2 ranks"),
+        ("one rank", "expected 2 to 256"),
+        ("times of 4", "on 4 ranks, expected 16"),
+        ("zero time", "expected a positive time"),
+    ],
+)
 def test_bad_input_is_named_before_any_training(commands, case, cause):
     found = commands["bad"][case]
     assert found["code"] == 2 and cause in found["errors"] and found["errors"].count("\n") == 1

@@ -48,62 +48,78 @@ def by_case(table):
     return [(name, words) for words, names in table.items() for name in names.split()]
 
 
-LOST = by_case({
-    "a GradScaler uses": "grad_scaler grad_scaler_without_overflow grad_scaler_with_fused_adamw",
-    "uses the gradients before their update": """
+LOST = by_case(
+    {
+        "a GradScaler uses": "grad_scaler grad_scaler_without_overflow grad_scaler_with_fused_adamw",
+        "uses the gradients before their update": """
         clipping_twice clipping_by_the_largest clipping_by_value clipping_by_hand a_layers_norm_is_logged
         first_rank_logs_gradients gradients_are_saved gradients_are_clamped_through_data gradients_are_replaced
         gradients_are_clamped_by_assignment gradients_are_summed_again optimizer_gets_hooks_later
         new_optimizer_without_a_call gradient_gets_other_memory""",
-    "uses the weights before the next forward pass": """
+        "uses the weights before the next forward pass": """
         weights_are_swapped_by_copies weights_are_swapped_by_assignment weights_are_clamped model_is_copied
         model_is_pickled ddp_is_pickled optimizer_is_copied averaged_model ema_of_state_dict
         weight_becomes_a_new_parameter weight_gets_a_subclass""",
-    "uses the optimizer's state": "moments_are_logged moments_are_kept",
-    "a view of a weight": "ema_of_kept_state_dict ema_of_kept_state_dict_on_one_rank views_of_moments_are_kept",
-    "a view of a gradient": "views_of_gradients_are_kept views_of_bucket_views_are_kept",
-    "a compiled extension, TorchScript": """
+        "uses the optimizer's state": "moments_are_logged moments_are_kept",
+        "a view of a weight": "ema_of_kept_state_dict ema_of_kept_state_dict_on_one_rank views_of_moments_are_kept",
+        "a view of a gradient": "views_of_gradients_are_kept views_of_bucket_views_are_kept",
+        "a compiled extension, TorchScript": """
         extension_in_a_parent torchscript torchscript_then_penalty extension_with_python_backward extension_then_penalty
         extension_then_its_layer""",
-    "shares its memory": """weights_share_memory weights_share_memory_later weights_overlap_in_an_array
+        "shares its memory": """weights_share_memory weights_share_memory_later weights_overlap_in_an_array
                             weights_are_shared_with_processes""",
-    "torch.compile": """compiled_later compiled_layer_later compiled_step compiled_function_evaluates
+        "torch.compile": """compiled_later compiled_layer_later compiled_step compiled_function_evaluates
                         optimizer_is_compiled compiled_clipping""",
-    "two steps in a row": "two_optimizers_for_all two_steps_with_one_gradient",
-    "a second backward pass": "second_backward_pass_without_ddp",
-    "state is made anew": "state_is_cleared",
-    "join()": "join_later",
-})
-GIVEN_UP = by_case({
-    "uses the weights": "weights_are_always_read weights_are_mostly_read called_again_after_giving_up",
-    "rank 1 keeps losing the gain, because the loop uses the weights": "second_rank_always_reads",
-    "before it computes": "forward_begins_with_a_read",
-    "forward_sync_buffers=False": "buffers_on_the_group_of_ddp",
-    "evaluation mode": "always_validated",
-    "torch.compile": "compiled_for_good",
-    "a collective": "collective_between_steps collective_in_the_first_layer",
-})
-DECLINED = by_case({
-    "find_unused_parameters": """bert_unused_pooler branch_skipped_on_one_rank each_rank_its_expert later_other_experts
+        "two steps in a row": "two_optimizers_for_all two_steps_with_one_gradient",
+        "a second backward pass": "second_backward_pass_without_ddp",
+        "state is made anew": "state_is_cleared",
+        "join()": "join_later",
+    }
+)
+GIVEN_UP = by_case(
+    {
+        "uses the weights": "weights_are_always_read weights_are_mostly_read called_again_after_giving_up",
+        "rank 1 keeps losing the gain, because the loop uses the weights": "second_rank_always_reads",
+        "before it computes": "forward_begins_with_a_read",
+        "forward_sync_buffers=False": "buffers_on_the_group_of_ddp",
+        "evaluation mode": "always_validated",
+        "torch.compile": "compiled_for_good",
+        "a collective": "collective_between_steps collective_in_the_first_layer",
+    }
+)
+DECLINED = by_case(
+    {
+        "find_unused_parameters": """bert_unused_pooler branch_skipped_on_one_rank each_rank_its_expert later_other_experts
                                  later_other_order layer_is_frozen_later""",
-    "static_graph": "static_graph", "allreduce_hook": "hook_before", "FSDP reduces": "fsdp", "join()": "join_at_once",
-    "Lamb is not known to update tensor by tensor": "unknown_optimizer unknown_optimizer_on_one_rank",
-    "no parameter of this model": "optimizer_of_another_model", "complex": "complex_weight",
-    "for another model": "plan_with_other_names plan_with_fewer_tensors plan_with_other_shapes plan_with_other_bytes",
-    "different arguments": "plans_differ", "without a pass through": "without_ddp", "torch.compile": "compiled",
-    "compress_gradients was called": "compression_before",
-})
-ENDED = by_case({
-    "no longer defers its updates: DDP runs with find_unused_parameters": "new_ddp_that_finds_unused",
-    "no longer defers its updates: DDP got a communication hook": "hook_later",
-    "no longer defers its updates: DDP got another process group": "another_process_group",
-    "compress_gradients replaces the call": "compression_right_after compression_later",
-})
-SAID = by_case({
-    "defers nothing": "plan_that_defers_nothing",
-    "was removed": "removed_after_0_steps removed_after_1_steps removed_after_2_steps removed_after_4_steps",
-    "16 equal buckets": "weights_are_read_in_a_thread",
-})
+        "static_graph": "static_graph",
+        "allreduce_hook": "hook_before",
+        "FSDP reduces": "fsdp",
+        "join()": "join_at_once",
+        "Lamb is not known to update tensor by tensor": "unknown_optimizer unknown_optimizer_on_one_rank",
+        "no parameter of this model": "optimizer_of_another_model",
+        "complex": "complex_weight",
+        "for another model": "plan_with_other_names plan_with_fewer_tensors plan_with_other_shapes plan_with_other_bytes",
+        "different arguments": "plans_differ",
+        "without a pass through": "without_ddp",
+        "torch.compile": "compiled",
+        "compress_gradients was called": "compression_before",
+    }
+)
+ENDED = by_case(
+    {
+        "no longer defers its updates: DDP runs with find_unused_parameters": "new_ddp_that_finds_unused",
+        "no longer defers its updates: DDP got a communication hook": "hook_later",
+        "no longer defers its updates: DDP got another process group": "another_process_group",
+        "compress_gradients replaces the call": "compression_right_after compression_later",
+    }
+)
+SAID = by_case(
+    {
+        "defers nothing": "plan_that_defers_nothing",
+        "was removed": "removed_after_0_steps removed_after_1_steps removed_after_2_steps removed_after_4_steps",
+        "16 equal buckets": "weights_are_read_in_a_thread",
+    }
+)
 on_two_and_three_ranks = pytest.mark.parametrize("ranks", [2, 3])
 
 
@@ -187,8 +203,9 @@ def test_it_declines_an_old_pytorch():
 model = torch.nn.Linear(2, 2)
 result = mergewise.defer_updates(model, torch.optim.SGD(model.parameters(), 0.1))
 result.finish(), result.remove(), print(result.text)"""
-    done = subprocess.run([TORCH_PYTHON, "-c", code], env=rank_environment(), capture_output=True, text=True,
-                          timeout=300, check=False)
+    done = subprocess.run(
+        [TORCH_PYTHON, "-c", code], env=rank_environment(), capture_output=True, text=True, timeout=300, check=False
+    )
     assert done.returncode == 0 and "has no effect: it needs PyTorch 2.11 or later" in done.stdout, done.stderr
 
 

@@ -21,6 +21,6 @@ def test_a_step_takes_the_time_of_its_plan(tmp_path, model, ratio):
         assert rank["step_ns"] == pytest.approx(plan["iteration_ns"], rel=0.02)
         assert rank["deferred_steps"] == 2 * ("sends" in plan) and ("sends" in plan or ratio == 1)
         for (collective, size), send in zip(rank["collectives"], plan.get("sends", whole), strict=True):
-            planned = sum(tensor["bytes"] for tensor in profile["tensors"][send["begin"]:send["end"]])
+            planned = sum(tensor["bytes"] for tensor in profile["tensors"][send["begin"] : send["end"]])
             padded = [8 * len(profile["tensors"])] if send.get("norm") else range(planned, planned + 128)
             assert collective == send["collective"] and size in padded

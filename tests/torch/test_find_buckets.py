@@ -16,9 +16,14 @@ def chosen(outcome):
     return next(one for one in outcome["contenders"][1:] if one["buckets"]["caps"].items() <= outcome["found"].items())
 
 
-@pytest.mark.parametrize(("size", "model"), [
-    *((2, model) for model in MODELS), ("older", "gpt"),
-    *(pytest.param(4, model, marks=pytest.mark.nightly) for model in MODELS)])
+@pytest.mark.parametrize(
+    ("size", "model"),
+    [
+        *((2, model) for model in MODELS),
+        ("older", "gpt"),
+        *(pytest.param(4, model, marks=pytest.mark.nightly) for model in MODELS),
+    ],
+)
 class TestAModel:
     def test_ddp_builds_the_planned_buckets(self, size, model):
         for outcome in of(size, model):
@@ -119,17 +124,21 @@ def test_exported_lists_come_back_from_ddp_as_planned():
 
 
 @pytest.mark.parametrize("launch", [2, "older"])
-@pytest.mark.parametrize(("case", "words"), [
-    ("no backward", "nothing was reduced in a step on rank 0, since no parameter got a gradient"),
-    ("bare model", "nothing was reduced in a step on rank 0, since it never called m"),
-    ("no_sync", "nothing was reduced in a step on rank 0, since no backward pass reached"),
-    ("one rank", "failed on rank 1 with ZeroDivisionError"),
-    ("unused", "find_unused_parameters=True"),
-    ("other model", "rank 1 has other parameters than rank 0"),
-    ("all frozen on one", "no parameter of the model requires a gradient"),
-    ("argument", "has no argument 'find_unused'"),
-    ("budget", "expected a number of seconds"),
-    ("no program", "does not find at MERGEWISE_PROGRAM=/nowhere/mergewise")])
+@pytest.mark.parametrize(
+    ("case", "words"),
+    [
+        ("no backward", "nothing was reduced in a step on rank 0, since no parameter got a gradient"),
+        ("bare model", "nothing was reduced in a step on rank 0, since it never called m"),
+        ("no_sync", "nothing was reduced in a step on rank 0, since no backward pass reached"),
+        ("one rank", "failed on rank 1 with ZeroDivisionError"),
+        ("unused", "find_unused_parameters=True"),
+        ("other model", "rank 1 has other parameters than rank 0"),
+        ("all frozen on one", "no parameter of the model requires a gradient"),
+        ("argument", "has no argument 'find_unused'"),
+        ("budget", "expected a number of seconds"),
+        ("no program", "does not find at MERGEWISE_PROGRAM=/nowhere/mergewise"),
+    ],
+)
 def test_an_error_is_the_same_on_all_ranks(launch, case, words):
     first, second = (told[case] for told in of(launch, "rejections"))
     assert words in first and first == second

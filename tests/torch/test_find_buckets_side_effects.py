@@ -20,8 +20,17 @@ def test_a_model_with_state_in_plain_attributes_trains_as_without_the_call(launc
 
 
 @both_versions
-@pytest.mark.parametrize("case", ["static", "static, bare module", "static, after one step", "bucket views",
-                                  "between forward and backward", "step calls the user's DDP"])
+@pytest.mark.parametrize(
+    "case",
+    [
+        "static",
+        "static, bare module",
+        "static, after one step",
+        "bucket views",
+        "between forward and backward",
+        "step calls the user's DDP",
+    ],
+)
 def test_a_ddp_of_the_user_trains_as_without_the_call(launch, case):
     assert all(outcome[case] for outcome in of(launch, "other_ddps"))
 
@@ -43,10 +52,17 @@ def test_frozen_weights_that_a_step_writes_are_put_back_or_named(launch):
         assert outcome["teachers"] and "step changed '1.table', which is frozen" in outcome["written later"]
 
 
-@pytest.mark.parametrize(("case", "words"), [
-    ("part of a mesh", "device_mesh is a part of another mesh"), ("whole mesh", "no error"),
-    ("python_reducer", "'python_reducer' DDP has no buckets"), ("delayed", "'delay_all_reduce_named_params'"),
-    ("DTensor", "'0.weight' is a DTensor"), ("lazy", "'weight' is not initialized yet")])
+@pytest.mark.parametrize(
+    ("case", "words"),
+    [
+        ("part of a mesh", "device_mesh is a part of another mesh"),
+        ("whole mesh", "no error"),
+        ("python_reducer", "'python_reducer' DDP has no buckets"),
+        ("delayed", "'delay_all_reduce_named_params'"),
+        ("DTensor", "'0.weight' is a DTensor"),
+        ("lazy", "'weight' is not initialized yet"),
+    ],
+)
 def test_a_ddp_that_would_change_the_model_for_good_is_never_made(case, words):
     assert all(words in told[case] and told["hooks"] == 0 for told in of(2, "lasting"))
 
@@ -65,10 +81,16 @@ def test_a_given_ddp_hands_on_how_it_treats_buffers():
 
 
 @both_versions
-@pytest.mark.parametrize(("case", "words"), [
-    ("eval", "The model was measured in eval mode"), ("partly eval", "4 of the model's 5 modules were"),
-    ("bare module", "hook (fp16_compress_hook) was left out"), ("bare module", "whose bucket_cap_mb was left out"),
-    ("built-in hook", "FP16_COMPRESS) was left out")])
+@pytest.mark.parametrize(
+    ("case", "words"),
+    [
+        ("eval", "The model was measured in eval mode"),
+        ("partly eval", "4 of the model's 5 modules were"),
+        ("bare module", "hook (fp16_compress_hook) was left out"),
+        ("bare module", "whose bucket_cap_mb was left out"),
+        ("built-in hook", "FP16_COMPRESS) was left out"),
+    ],
+)
 def test_the_paragraph_says_what_differs_from_the_training(launch, case, words):
     assert words in of(launch, "notes")[0][case]
 
@@ -104,9 +126,15 @@ def test_too_little_memory_on_one_rank_is_no_error(launch):
         assert "no others were tried: there is no memory" in outcomes[0][case]["said"]
 
 
-@pytest.mark.parametrize(("launch", "case"), [
-    *((2, case) for case in STUCK), ("older", "fails_later"), ("older", "fails_first_in_collective"),
-    *(pytest.param(4, case, marks=pytest.mark.nightly) for case in STUCK)])
+@pytest.mark.parametrize(
+    ("launch", "case"),
+    [
+        *((2, case) for case in STUCK),
+        ("older", "fails_later"),
+        ("older", "fails_first_in_collective"),
+        *(pytest.param(4, case, marks=pytest.mark.nightly) for case in STUCK),
+    ],
+)
 def test_a_rank_that_fails_while_the_others_wait_is_named_on_all(launch, case):
     (told,) = set(of(launch, case))
     if case == "runs_out_of_batches":

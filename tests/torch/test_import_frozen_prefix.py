@@ -29,16 +29,27 @@ def traces(tmp_path_factory):
     if not Path(NEW_TORCH_PYTHON).exists():
         skip_or_fail(f"no {NEW_TORCH_PYTHON}: run ci/setup.sh --tests")
     directory = tmp_path_factory.mktemp("traces")
-    done = subprocess.run([NEW_TORCH_PYTHON, HERE / "helpers/record_traces.py", directory, *CASES], cwd=directory,
-                          capture_output=True, text=True, timeout=300, check=False)
+    done = subprocess.run(
+        [NEW_TORCH_PYTHON, HERE / "helpers/record_traces.py", directory, *CASES],
+        cwd=directory,
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     return directory
 
 
 @pytest.mark.parametrize(("case", "words"), CASES.items())
 def test_the_trunk_and_nothing_else_joins_the_forward_pass(traces, case, words):
-    done = subprocess.run([PROGRAM, "import", "torch-trace", traces / f"{case}.json", "-o", traces / f"{case}.yaml"],
-                          capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        [PROGRAM, "import", "torch-trace", traces / f"{case}.json", "-o", traces / f"{case}.yaml"],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     assert "2 tensors, 99 parameters, batch 4" in done.stderr
     assert "includes 3 frozen or no_grad layers before the first trained one, from aten::conv1d on" in done.stderr

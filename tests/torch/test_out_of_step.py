@@ -20,15 +20,27 @@ def sound(scenario, steps=None, warning=""):
     return first
 
 
-@pytest.mark.parametrize("scenario", ["late", "late to resume", "late under hsdp", "forward alone",
-                                      "forward alone between calls", "frozen ddp", "frozen, bare module"])
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        "late",
+        "late to resume",
+        "late under hsdp",
+        "forward alone",
+        "forward alone between calls",
+        "frozen ddp",
+        "frozen, bare module",
+    ],
+)
 def test_the_first_step_is_compressed(scenario):
     first = sound(scenario, steps=[3, 3])
     assert ("Resumed from" in first["text"]) == ("resume" in scenario) and not first.get("global_hooks")
 
 
-@pytest.mark.parametrize(("scenario", "steps"), [("never waits", [6, 3]), ("never waits for unused", [4, 4]),
-                                                 ("never waits in a search", None)])
+@pytest.mark.parametrize(
+    ("scenario", "steps"),
+    [("never waits", [6, 3]), ("never waits for unused", [4, 4]), ("never waits in a search", None)],
+)
 def test_the_hook_lets_the_backward_pass_run_ahead_of_the_other_rank(scenario, steps):
     sound(scenario, steps)
 
@@ -63,8 +75,9 @@ def test_if_one_rank_cannot_take_the_hook_all_stay_exact(scenario):
     assert sound(scenario, steps=[4, 0], warning="has the communication hook allreduce_hook")["is_exact"]
 
 
-@pytest.mark.parametrize(("scenario", "steps"), [("no memory for rebuilt buckets", [4, 1]),
-                                                 ("no memory at the start", [6, 0])])
+@pytest.mark.parametrize(
+    ("scenario", "steps"), [("no memory for rebuilt buckets", [4, 1]), ("no memory at the start", [6, 0])]
+)
 def test_a_failed_allocation_makes_all_ranks_dense_at_any_step(scenario, steps):
     sound(scenario, steps, warning="rank 1 could not allocate")
 
@@ -110,8 +123,15 @@ def test_the_calls_of_a_step_do_not_grow_with_the_parameters():
 @pytest.mark.parametrize("method", ["spawn", "fork"])
 def test_the_call_reaches_the_ranks_that_multiprocessing_starts(tmp_path, method):
     of("calls")  # It skips without PyTorch.
-    done = subprocess.run([NEW_TORCH_PYTHON, HELPERS / "train_spawned.py", tmp_path, method], text=True,
-                          capture_output=True, env=rank_environment(), timeout=240, check=False)
+    done = subprocess.run(
+        [NEW_TORCH_PYTHON, HELPERS / "train_spawned.py", tmp_path, method],
+        text=True,
+        capture_output=True,
+        env=rank_environment(),
+        timeout=240,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     assert sorted(done.stdout.splitlines()) == ["2 of 2 steps were compressed"] * 2 + [
-        "mergewise: compress_gradients sends the gradients with int8."]
+        "mergewise: compress_gradients sends the gradients with int8."
+    ]

@@ -22,9 +22,15 @@ def python(tmp_path):
 
     def run(*arguments, ranks=None):
         launcher = ["-m", "torch.distributed.run", f"--nproc-per-node={ranks}", "--master-port", free_port()]
-        done = subprocess.run([NEW_TORCH_PYTHON, *(launcher if ranks else []), *arguments], cwd=tmp_path, timeout=300,
-                              env=rank_environment() | {"PYTHONPATH": str(EXAMPLE.parent)}, capture_output=True,
-                              text=True, check=False)
+        done = subprocess.run(
+            [NEW_TORCH_PYTHON, *(launcher if ranks else []), *arguments],
+            cwd=tmp_path,
+            timeout=300,
+            env=rank_environment() | {"PYTHONPATH": str(EXAMPLE.parent)},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -38,12 +44,22 @@ def plan_as_documented(directory, strategy):
     assert begins != sorted(begins)
 
 
-@pytest.mark.parametrize(("strategy", "flags", "error"),
-                         [("priority", ["--compared-steps=3"], 0), ("deferred_gather", ["--max-norm=1"], 1e-3)])
+@pytest.mark.parametrize(
+    ("strategy", "flags", "error"),
+    [("priority", ["--compared-steps=3"], 0), ("deferred_gather", ["--max-norm=1"], 1e-3)],
+)
 def test_the_update_equals_that_of_ddp(python, tmp_path, strategy, flags, error):
     plan_as_documented(tmp_path, strategy)
-    python(ROOT / "bench/experiments/real_priority.py", "resnet18", "plan.json", "--out=found.json", "--rounds=1",
-           "--image-size=64", *flags, ranks=2)
+    python(
+        ROOT / "bench/experiments/real_priority.py",
+        "resnet18",
+        "plan.json",
+        "--out=found.json",
+        "--rounds=1",
+        "--image-size=64",
+        *flags,
+        ranks=2,
+    )
     assert json.loads((tmp_path / "found.json").read_text())["update_errors"]["plan"] <= error
 
 
@@ -57,15 +73,32 @@ def test_ordinary_loops_give_the_update_of_ddp_or_are_refused(python, tmp_path):
     strategies = ("priority", "deferred_gather", "robust")
     python(LOOPS)
     for strategy in strategies:
-        subprocess.run([PROGRAM, "plan", "--profile", "profile.json", "--strategy", strategy, "-o", "plan.json"],
-                       cwd=tmp_path, check=True, timeout=60)
+        subprocess.run(
+            [PROGRAM, "plan", "--profile", "profile.json", "--strategy", strategy, "-o", "plan.json"],
+            cwd=tmp_path,
+            check=True,
+            timeout=60,
+        )
         (tmp_path / "plan.json").rename(tmp_path / f"{strategy}.plan")
     assert "reduce_scatter" in (tmp_path / "deferred_gather.plan").read_text()
-    refused = {"accumulation_without_no_sync": "no_sync()", "clip_grad_norm_": "step(max_norm)", "unused": "freeze",
-               "other_device": "defer_updates",
-               **dict.fromkeys(["clamped", "replaced", "dropped", "zeroed"], "changed")}
-    loops = ["without_step", "zero_grad", "zeros", "accumulation", "schedule", "autocast", "evaluation", "clipping",
-             "mixed_types"]
+    refused = {
+        "accumulation_without_no_sync": "no_sync()",
+        "clip_grad_norm_": "step(max_norm)",
+        "unused": "freeze",
+        "other_device": "defer_updates",
+        **dict.fromkeys(["clamped", "replaced", "dropped", "zeroed"], "changed"),
+    }
+    loops = [
+        "without_step",
+        "zero_grad",
+        "zeros",
+        "accumulation",
+        "schedule",
+        "autocast",
+        "evaluation",
+        "clipping",
+        "mixed_types",
+    ]
     python(LOOPS, *loops, *refused, ranks=3)
     found = json.loads((tmp_path / "found.json").read_text())
     assert "deferred_gather" in found.pop("clipping priority")

@@ -30,18 +30,24 @@ SETTINGS = {
     "fsdp": ("fsdp", {}),
     "fsdp kept": ("fsdp", KEPT),
     "fsdp tuned": ("fsdp", {**AT_ITS_BEST, "unit_bytes": "tuned"}),
-    "distributed optimizer bf16": ("megatron", {"distributed_optimizer": True, "bucket_size": "tuned",
-                                                "param_dtype": "bf16"}),
+    "distributed optimizer bf16": (
+        "megatron",
+        {"distributed_optimizer": True, "bucket_size": "tuned", "param_dtype": "bf16"},
+    ),
     "fsdp bf16": ("fsdp", {**AT_ITS_BEST, "unit_bytes": "tuned", "param_dtype": "bf16"}),
 }
 OTHER_SETTINGS = {
-    "wide padding": ("megatron", {"distributed_optimizer": True, "bucket_size": 2_000_000,
-                                  "pad_for_high_bandwidth": True}),
+    "wide padding": (
+        "megatron",
+        {"distributed_optimizer": True, "bucket_size": 2_000_000, "pad_for_high_bandwidth": True},
+    ),
     "fsdp with blocks": ("fsdp", AT_ITS_BEST),
     "fsdp with two buffers": ("fsdp", {"reduce_scatter_buffers": 2, "unit_bytes": 6_000_000}),
     "fsdp that prefetches and reshards": ("fsdp", {"prefetch": "all"}),
-    "distributed optimizer fp16": ("megatron", {"distributed_optimizer": True, "bucket_size": 2_000_000,
-                                                "param_dtype": "fp16"}),
+    "distributed optimizer fp16": (
+        "megatron",
+        {"distributed_optimizer": True, "bucket_size": 2_000_000, "param_dtype": "fp16"},
+    ),
     "fsdp fp16": ("fsdp", {**AT_ITS_BEST, "param_dtype": "fp16"}),
 }
 
@@ -60,10 +66,12 @@ def planned_collectives(plan, profile):
     if "sends" not in plan:
         return [["all_reduce", size] for size in plan["group_bytes"]]
     sizes = [tensor["bytes"] for tensor in profile["tensors"]]
-    sends = [[send["collective"], sum(sizes[send["begin"]:send["end"]]) + send.get("padding_bytes", 0)]
-             for send in plan["sends"]]
+    sends = [
+        [send["collective"], sum(sizes[send["begin"] : send["end"]]) + send.get("padding_bytes", 0)]
+        for send in plan["sends"]
+    ]
     reductions = [send for send in sends if send[0] != "all_gather"]
-    gathers = sends[len(reductions):]
+    gathers = sends[len(reductions) :]
     if plan.get("gather_dtype") in ("bf16", "fp16"):
         gathers = [[kind, size // 2] for kind, size in gathers]
     if plan.get("zero_waits"):
@@ -88,12 +96,15 @@ def faults(plan, profile, real):
 def plan_and_real_step(directory, profile, strategy, options):
     if not RIVALS.is_dir():
         skip_or_fail(f"there is no {RIVALS} with DeepSpeed and Megatron Core: run ci/setup.sh --tests")
-    options = {name: exported_size(directory, profile, strategy, options) if value == "exported" else value
-               for name, value in options.items()}
+    options = {
+        name: exported_size(directory, profile, strategy, options) if value == "exported" else value
+        for name, value in options.items()
+    }
     plan = plan_for(directory, profile, "--strategy", strategy, **options)
     request = directory / "request.json"
-    request.write_text(json.dumps({"framework": strategy, "profile": profile,
-                                   "options": options | plan.get("tuned", {})}))
+    request.write_text(
+        json.dumps({"framework": strategy, "profile": profile, "options": options | plan.get("tuned", {})})
+    )
     (real,) = scenarios_of("train_clocked.py", ranks=1)(request)
     return plan, real
 
@@ -110,8 +121,19 @@ def test_two_ranks(tmp_path, model, ratio, setting):
     check(tmp_path, profile_of(model, ratio), setting)
 
 
-@pytest.mark.parametrize("setting", ["ddp", "megatron exported", "distributed optimizer exported", "zero exported",
-                                     "fsdp", "fsdp tuned", "distributed optimizer bf16", "fsdp bf16"])
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "ddp",
+        "megatron exported",
+        "distributed optimizer exported",
+        "zero exported",
+        "fsdp",
+        "fsdp tuned",
+        "distributed optimizer bf16",
+        "fsdp bf16",
+    ],
+)
 def test_eight_ranks(tmp_path, setting):
     check(tmp_path, profile_of("resnet50", 2, ranks=8), setting)
 

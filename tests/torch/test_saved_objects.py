@@ -26,7 +26,9 @@ def test_pickled_models_load_and_train(ranks):
     for found in ranks:
         assert found["ddp_with_hook"] == {"trains": True, "tuning": None}
         assert found["ddp_during_search"] == {
-            "trains": True, "tuning": {"done": False, "text": "", "buckets": {}, "compressed": False}}
+            "trains": True,
+            "tuning": {"done": False, "text": "", "buckets": {}, "compressed": False},
+        }
         tuned = found["tuned_model"]
         assert tuned["trains"] and tuned["tuning"]["done"] and tuned["tuning"]["compressed"]
 

@@ -9,11 +9,15 @@ import scenarios
 of = scenarios.scenarios_of("train_crashing.py")
 
 
-@pytest.mark.parametrize(("fault", "seconds", "words"), [
-    ("crashes", 60, ["rank 1 ended with exit code -6", "in crashes"]),
-    ("raises", 60, ["rank 1 ended with exit code 1", "ZeroDivisionError"]),
-    ("fails at exit", 60, ["rank 1 ended with exit code 7"]),
-    ("hangs", 3, ["did not end within 3 s", "in hangs", "in barrier"])])
+@pytest.mark.parametrize(
+    ("fault", "seconds", "words"),
+    [
+        ("crashes", 60, ["rank 1 ended with exit code -6", "in crashes"]),
+        ("raises", 60, ["rank 1 ended with exit code 1", "ZeroDivisionError"]),
+        ("fails at exit", 60, ["rank 1 ended with exit code 7"]),
+        ("hangs", 3, ["did not end within 3 s", "in hangs", "in barrier"]),
+    ],
+)
 def test_a_scenario_that_ends_badly_says_where_and_fails_only_itself(fault, seconds, words):
     with pytest.raises(AssertionError) as failure:
         scenarios.scenarios_of("train_crashing.py", seconds=seconds)(fault)

@@ -15,8 +15,10 @@ SPEEDUP = runpy.run_path(str(Path(__file__).parents[2] / "python/mergewise_torch
 def rounds(draw, count, factor):
     """Two sides on a machine that drifts, with 2 % of noise and now and then a step that is a third slower."""
     level = [math.exp(0.01 * index) for index in range(count)]
-    return [[time * scale * math.exp(draw.gauss(0, 0.02)) * (1.3 if draw.random() < 0.05 else 1) for time in level]
-            for scale in (1, factor)]
+    return [
+        [time * scale * math.exp(draw.gauss(0, 0.02)) * (1.3 if draw.random() < 0.05 else 1) for time in level]
+        for scale in (1, factor)
+    ]
 
 
 @pytest.mark.parametrize("freedom", [3, 5, 30])

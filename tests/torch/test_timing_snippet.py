@@ -62,9 +62,24 @@ def test_the_second_time_has_the_same_work_and_no_collective(kind: str, tmp_path
     if not Path(NEW_TORCH_PYTHON).exists():
         skip_or_fail(f"there is no {NEW_TORCH_PYTHON} with PyTorch: run ci/setup.sh --tests")
     (tmp_path / "train.py").write_text(SNIPPET + TRAINING)
-    done = subprocess.run([NEW_TORCH_PYTHON, "-m", "torch.distributed.run", "--nproc-per-node=2", "--master-port",
-                           free_port(), "train.py", kind], cwd=tmp_path, env=rank_environment(), timeout=300,
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [
+            NEW_TORCH_PYTHON,
+            "-m",
+            "torch.distributed.run",
+            "--nproc-per-node=2",
+            "--master-port",
+            free_port(),
+            "train.py",
+            kind,
+        ],
+        cwd=tmp_path,
+        env=rank_environment(),
+        timeout=300,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     for rank in range(2):
         steps = json.loads((tmp_path / f"{rank}.json").read_text())

@@ -11,23 +11,74 @@ from scenarios import scenarios_of
 from torch_ranks import PROGRAM, ROOT
 
 STEPS = 24
-WORKS = ["plain", "given ddp", "wrapped already", "called twice", "own cap", "buffers", "accumulation", "autocast",
-         "checkpointing", "reentrant checkpointing", "unused", "unused views", "none unused", "static",
-         "static accumulation", "static reentrant", "views", "views zeroed", "group", "all-reduce hook", "fp16 hook",
-         "bf16 hook", "sparse", "two views", "two losses", "gradient penalty", "evaluation", "saved", "user's error",
-         "fewest steps"]
-DECLINES = {"powersgd": "powerSGD_hook", "built-in hook": "FP16_COMPRESS", "late hook": "hook during the search",
-            "join": "ddp.join()",
-            "late join": "ddp.join()", "backward inside": "inside DDP's forward", "forward called": "ddp.forward()",
-            "too few steps": "expected 20 or more", "old pytorch": "2.11 or later"}
+WORKS = [
+    "plain",
+    "given ddp",
+    "wrapped already",
+    "called twice",
+    "own cap",
+    "buffers",
+    "accumulation",
+    "autocast",
+    "checkpointing",
+    "reentrant checkpointing",
+    "unused",
+    "unused views",
+    "none unused",
+    "static",
+    "static accumulation",
+    "static reentrant",
+    "views",
+    "views zeroed",
+    "group",
+    "all-reduce hook",
+    "fp16 hook",
+    "bf16 hook",
+    "sparse",
+    "two views",
+    "two losses",
+    "gradient penalty",
+    "evaluation",
+    "saved",
+    "user's error",
+    "fewest steps",
+]
+DECLINES = {
+    "powersgd": "powerSGD_hook",
+    "built-in hook": "FP16_COMPRESS",
+    "late hook": "hook during the search",
+    "join": "ddp.join()",
+    "late join": "ddp.join()",
+    "backward inside": "inside DDP's forward",
+    "forward called": "ddp.forward()",
+    "too few steps": "expected 20 or more",
+    "old pytorch": "2.11 or later",
+}
 NO_DDP = {"fsdp": "FSDP", "deepspeed": "DeepSpeed", "no ddp": "without DistributedDataParallel"}
-INJECTED = ["private name", "first step", "signing in", "key", "probe", "stamp in the probe", "costs", "profile",
-            "building", "stamp in the trial", "end of a step", "verdict"]
-FAILS = {**dict.fromkeys(INJECTED, "rank 1 raised MemoryError: injected"), "finding": "rank 1 does not take part",
-         "no memory": "rank 1 has no memory", "no program": "MERGEWISE_PROGRAM=/nowhere",
-         "bad program": "JSONDecodeError",
-         "slow program": "did not finish planning", "frozen later": "frozen or unfrozen",
-         "other settings": "expected the same on all"}
+INJECTED = [
+    "private name",
+    "first step",
+    "signing in",
+    "key",
+    "probe",
+    "stamp in the probe",
+    "costs",
+    "profile",
+    "building",
+    "stamp in the trial",
+    "end of a step",
+    "verdict",
+]
+FAILS = {
+    **dict.fromkeys(INJECTED, "rank 1 raised MemoryError: injected"),
+    "finding": "rank 1 does not take part",
+    "no memory": "rank 1 has no memory",
+    "no program": "MERGEWISE_PROGRAM=/nowhere",
+    "bad program": "JSONDecodeError",
+    "slow program": "did not finish planning",
+    "frozen later": "frozen or unfrozen",
+    "other settings": "expected the same on all",
+}
 
 of = scenarios_of("train_tuned.py")
 on_four_ranks = scenarios_of("train_tuned.py", ranks=4)
@@ -125,8 +176,9 @@ def test_it_declines_on_a_single_rank():
 
 def test_it_declines_on_a_really_old_pytorch():
     code = "import mergewise_torch, torch; assert mergewise_torch.tune(torch.nn.Linear(1, 1)).done"
-    done = subprocess.run([TORCH_PYTHON, "-B", "-c", code], cwd=ROOT / "reports",
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [TORCH_PYTHON, "-B", "-c", code], cwd=ROOT / "reports", capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0 and done.stdout.count("\n") == 1 and "2.11 or later" in done.stdout, done.stderr
 
 
@@ -149,21 +201,37 @@ def test_a_warning_that_is_an_error_does_not_end_the_training():
 def test_wrong_arguments_raise_at_the_call():
     found = of("wrong arguments")[0]
     assert [text.split(" is ")[0] for text in found["raised"]] == [
-        "TypeError: tune: model", "ValueError: tune: steps", "TypeError: tune: steps", "TypeError: tune: steps",
-        "ValueError: tune: strategy", "TypeError: tune: strategy"]
+        "TypeError: tune: model",
+        "ValueError: tune: steps",
+        "TypeError: tune: steps",
+        "TypeError: tune: steps",
+        "ValueError: tune: strategy",
+        "TypeError: tune: strategy",
+    ]
     assert found["hooks"] == 0
 
 
 def test_the_strategies_are_those_that_the_program_exports_for_ddp(tmp_path):
     profile = tmp_path / "profile.json"
-    profile.write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "two", "ranks": 2, "forward_ns": 1000,
-        "tensors": [{"name": name, "bytes": 4000, "backward_ns": 1e5} for name in "ab"],
-        "all_reduce": {"model": "measured", "points": [[4096, 1e5], [16384, 2e5]]}}))
+    profile.write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "two",
+                "ranks": 2,
+                "forward_ns": 1000,
+                "tensors": [{"name": name, "bytes": 4000, "backward_ns": 1e5} for name in "ab"],
+                "all_reduce": {"model": "measured", "points": [[4096, 1e5], [16384, 2e5]]},
+            }
+        )
+    )
     listed = json.loads(subprocess.check_output([PROGRAM, "list", "strategies", "--format", "json"]))
     command = [PROGRAM, "plan", "--profile", profile, "--export", "ddp", "--strategy"]
-    exported = {strategy["id"] for strategy in listed["strategies"]
-                if subprocess.run([*command, strategy["id"]], capture_output=True, check=False).returncode == 0}
+    exported = {
+        strategy["id"]
+        for strategy in listed["strategies"]
+        if subprocess.run([*command, strategy["id"]], capture_output=True, check=False).returncode == 0
+    }
     # `priority` is exported only where it returns the plan of `robust`, as here, so `tune` does not take it.
     assert exported == {*of("wrong arguments")[0]["strategies"], "priority"}
 

@@ -7,18 +7,39 @@ import pytest
 from scenarios import scenarios_of
 
 STEPS = 52
-TOPK = ["wins", "options", "fewest steps", "views", "unused", "static", "bf16", "copied", "omgs", "mergecomp",
-        "omgs untimed", "wfbp", "own buckets"]
+TOPK = [
+    "wins",
+    "options",
+    "fewest steps",
+    "views",
+    "unused",
+    "static",
+    "bf16",
+    "copied",
+    "omgs",
+    "mergecomp",
+    "omgs untimed",
+    "wfbp",
+    "own buckets",
+]
 OTHER_COMPRESSORS = ["fp16", "randk", "onebit", "qsgd", "topk,density=0.01,entries=compact"]
-NEVER_LOSSY = {"no promise": "No step is compressed: the measured costs predict", "none": "The search took",
-               "no promise for wfbp": "has to gain 5 %. Training with the plan of wfbp, 4 buckets",
-               "no scaler": "pass its GradScaler as scaler=", "has a hook": "has the communication hook allreduce_hook"}
+NEVER_LOSSY = {
+    "no promise": "No step is compressed: the measured costs predict",
+    "none": "The search took",
+    "no promise for wfbp": "has to gain 5 %. Training with the plan of wfbp, 4 buckets",
+    "no scaler": "pass its GradScaler as scaler=",
+    "has a hook": "has the communication hook allreduce_hook",
+}
 LOSES = ["loses", "loses with views", "loses static", "loses at the end"]
 RESUMES = ["resumed", "resumed at the verdict", "resumed static", "resumed dense"]
-CANNOT_RESUME = {"no directory": "there is no", "no file": "mergewise-rank1.pt: call tuning.save() on all ranks",
-                 "damaged file": "cannot be read", "later file": "saved at different steps",
-                 "other compressor": "this call has strategy=None, compress=onebit",
-                 "resume on one rank": "pass resume= on all"}
+CANNOT_RESUME = {
+    "no directory": "there is no",
+    "no file": "mergewise-rank1.pt: call tuning.save() on all ranks",
+    "damaged file": "cannot be read",
+    "later file": "saved at different steps",
+    "other compressor": "this call has strategy=None, compress=onebit",
+    "resume on one rank": "pass resume= on all",
+}
 
 of = scenarios_of("train_tuned_compressed.py")
 
@@ -148,7 +169,18 @@ def test_missing_state_gives_one_warning_and_all_ranks_begin_dense(scenario, wor
 
 
 def test_wrong_arguments_raise_at_the_call():
-    words = ["onebit", "density", "density", "'dgc' needs other optimizer", "'signsgd' needs", "'signum' needs",
-             "expected text", "no argument 'density'", "GradScaler", "start is -1", "resume is 3"]
+    words = [
+        "onebit",
+        "density",
+        "density",
+        "'dgc' needs other optimizer",
+        "'signsgd' needs",
+        "'signum' needs",
+        "expected text",
+        "no argument 'density'",
+        "GradScaler",
+        "start is -1",
+        "resume is 3",
+    ]
     for text, expected in zip(of("wrong arguments")[0], words, strict=True):
         assert text.startswith("tune: ") and expected in text

@@ -5,8 +5,11 @@ import pytest
 from scenarios import scenarios_of
 
 QUICK = {"trainer": "gpt2-lora", "accelerate": "t5", "lightning": "vit"}
-CASES = [pytest.param(framework, model, marks=[] if model == quick else [pytest.mark.nightly])
-         for framework, quick in QUICK.items() for model in QUICK.values()]
+CASES = [
+    pytest.param(framework, model, marks=[] if model == quick else [pytest.mark.nightly])
+    for framework, quick in QUICK.items()
+    for model in QUICK.values()
+]
 
 
 def run(framework, model, strategy):
@@ -39,9 +42,23 @@ def test_the_search_keeps_the_weights_bits(framework, model):
 
 # Accelerate remembers torch_compile for the rest of the process, so those cases come last.
 # Those that are called fixed use compress_gradients().
-@pytest.mark.parametrize("cases", [
-    ["trainer", "sigterm", "rollback", "accelerate", "fixed trainer", "fixed accelerate", "compiled", "fixed compiled"],
-    ["lightning", "lr finder", "second fit", "fixed lightning"]], ids=["transformers", "lightning"])
+@pytest.mark.parametrize(
+    "cases",
+    [
+        [
+            "trainer",
+            "sigterm",
+            "rollback",
+            "accelerate",
+            "fixed trainer",
+            "fixed accelerate",
+            "compiled",
+            "fixed compiled",
+        ],
+        ["lightning", "lr finder", "second fit", "fixed lightning"],
+    ],
+    ids=["transformers", "lightning"],
+)
 def test_a_compressed_training_resumes_to_the_bit_from_the_frameworks_checkpoint(cases):
     ranks = scenarios_of("train_with_callback.py", seconds=900)(*cases)
     for case in cases:

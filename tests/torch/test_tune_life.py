@@ -4,12 +4,25 @@
 import pytest
 from scenarios import scenarios_of
 
-FOLLOWS = ["unfreezes", "replaces a parameter", "new group and scaler", "alternates", "find_buckets", "qsgd seeds",
-           "distributed checkpoint", "returns from compiled", "swaps weights", "drops residuals"]
+FOLLOWS = [
+    "unfreezes",
+    "replaces a parameter",
+    "new group and scaler",
+    "alternates",
+    "find_buckets",
+    "qsgd seeds",
+    "distributed checkpoint",
+    "returns from compiled",
+    "swaps weights",
+    "drops residuals",
+]
 LOADS = ["loads weights", "loads weights and wraps"]
 AHEAD = ["before the optimizer", "before the optimizer, dense again"]
-YIELDS = {"own hook": "no longer compressed", "own hook with buckets": "DDP's own buckets",
-          "late own hook": "no longer compressed"}
+YIELDS = {
+    "own hook": "no longer compressed",
+    "own hook with buckets": "DDP's own buckets",
+    "late own hook": "no longer compressed",
+}
 ONE_RANK = ["one rank rolls back", "one rank calls", "one rank calls in the search"]
 NO_MEMORY = ["first residuals", "second bucket", "rebuilt bucket"]
 COMPILED = ["compiled ddp", "compiled ddp, compressed", "compiled module", "compiled function", "compiled static graph"]

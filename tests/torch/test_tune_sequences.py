@@ -19,10 +19,23 @@ def test_tune_keeps_its_word_in_any_order_of_events(seed):
         assert not rank["broken"] and not rank["warned"]
 
 
-@pytest.mark.parametrize("seeds", [pytest.param(FIRST, id="first"),
-                                   pytest.param(MORE, id="more", marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "seeds", [pytest.param(FIRST, id="first"), pytest.param(MORE, id="more", marks=pytest.mark.nightly)]
+)
 def test_the_sequences_reach_every_property(seeds):
     checked = sum((Counter(of(seed)[0]["checked"]) for seed in seeds), Counter())
-    assert set(checked) == {"compressed", "dense", "buckets", "loaded", "rolled back", "late rank",
-                            "forward on one rank", "unused on one rank", "second group", "hsdp", "freeze", "restart",
-                            "model on one rank"}, checked
+    assert set(checked) == {
+        "compressed",
+        "dense",
+        "buckets",
+        "loaded",
+        "rolled back",
+        "late rank",
+        "forward on one rank",
+        "unused on one rank",
+        "second group",
+        "hsdp",
+        "freeze",
+        "restart",
+        "model on one rank",
+    }, checked

@@ -64,8 +64,10 @@ class Training:
         return trial.Timing((lead + rest) * factor, lead)
 
     def search(self, seed):
-        candidates = [plans.Buckets({"cap": number} if number else {}, [number], 1 - number / 10)
-                      for number in range(1 + len(self.factors))]
+        candidates = [
+            plans.Buckets({"cap": number} if number else {}, [number], 1 - number / 10)
+            for number in range(1 + len(self.factors))
+        ]
         sequence = trial.trial(self, candidates, str(seed))
         try:
             while True:
@@ -103,10 +105,13 @@ def test_a_candidate_that_clearly_loses_gets_few_steps():
     assert training.steps_left == 94 - 14
 
 
-@pytest.mark.parametrize(("factor", "words"),
-                         [(0.8, "20.0 % faster"), (1.25, "25.0 % slower"), (1, "no clear difference")])
+@pytest.mark.parametrize(
+    ("factor", "words"), [(0.8, "20.0 % faster"), (1.25, "25.0 % slower"), (1, "no clear difference")]
+)
 def test_a_forced_plan_is_kept_whatever_it_gains(factor, words):
-    sides = [plans.Candidate(plans.Buckets(caps, [4], 1), [scale * (1e8 + step) for step in range(6)], [4])
-             for caps, scale in (({}, 1), ({"cap": 1}, factor))]
+    sides = [
+        plans.Candidate(plans.Buckets(caps, [4], 1), [scale * (1e8 + step) for step in range(6)], [4])
+        for caps, scale in (({}, 1), ({"cap": 1}, factor))
+    ]
     found = result.forced_result(sides, False, "single", 1)
     assert found.caps == {"cap": 1} and words in found.text

@@ -17,8 +17,11 @@ import tutorial_page  # noqa: E402
 
 PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
 SHORTER_PAGE = {"--link 500,4\n": "--link 500,4 --samples 1\n", "(8, 3, 64, 64)": "(2, 3, 32, 32)", "(8,)": "(2,)"}
-SHORTER_DEMO = {"profile: profiles/": f"profile: {ROOT}/configs/profiles/",
-                "a_us: 1000, gbps: 0.9}": "a_us: 100, gbps: 20}", "block: 1, max: 12": "block: 1, max: 2"}
+SHORTER_DEMO = {
+    "profile: profiles/": f"profile: {ROOT}/configs/profiles/",
+    "a_us: 1000, gbps: 0.9}": "a_us: 100, gbps: 20}",
+    "block: 1, max: 12": "block: 1, max: 2",
+}
 # Lines that no measurement changes, apart from their numbers.
 STEADY = re.compile(r"strategy +(compressor|buckets)|Result:|Report:|Wrote |Trained ")
 

@@ -20,13 +20,19 @@ FAULTS: dict[str, Callable[[int, list[str], float], float]] = {
     "busy nights": lambda night, hosts, luck: 1.4 if luck < 0.15 else 1,
     "fabric": lambda night, hosts, luck: 1.3 if night >= STEP else 1,
     "driver": lambda night, hosts, luck: 1.3 if night >= STEP else 1,
-    "node": lambda night, hosts, luck: 1.4 if "n0" in hosts else 1}
+    "node": lambda night, hosts, luck: 1.4 if "n0" in hosts else 1,
+}
 
 
 def history_of(nights: list[tuple[dict[str, str], list[float]]]) -> History:
-    return History([Series(f"case {index}", "ns", ()) for index in range(len(nights[0][1]))],
-                   [Addition(f"{night}", f"{night:04}", software, dict(enumerate(values)))
-                    for night, (software, values) in enumerate(nights)], [Baseline("1", "")])
+    return History(
+        [Series(f"case {index}", "ns", ()) for index in range(len(nights[0][1]))],
+        [
+            Addition(f"{night}", f"{night:04}", software, dict(enumerate(values)))
+            for night, (software, values) in enumerate(nights)
+        ],
+        [Baseline("1", "")],
+    )
 
 
 def two_hosts(random: np.random.Generator, pool: int) -> list[str]:
@@ -38,14 +44,18 @@ def blamed(fault: str, seed: int, pool: int = 8) -> set[str]:
     random, nights = np.random.default_rng(seed), []
     for night in range(NIGHTS):
         hosts = two_hosts(random, pool)
-        software = {"hosts": " ".join(hosts), "kernel": str(night > 10),
-                    "driver": str(fault == "driver" and night >= STEP)}
+        software = {
+            "hosts": " ".join(hosts),
+            "kernel": str(night > 10),
+            "driver": str(fault == "driver" and night >= STEP),
+        }
         factor = FAULTS[fault](night, hosts, random.random())
         nights.append((software, (factor * np.exp(15 + 0.02 * random.standard_t(5, 4))).tolist()))
     rows, lines = check.check(history_of(nights), 0.05)
     texts = [str(text) for row in rows if row.cause for changes in row.cause.changed.values() for text in changes]
     return {text.split()[0].rstrip(":") for text in texts if not text.startswith("the last")} | {
-        name for line in lines for node in line.bad_nodes for name in node.names}
+        name for line in lines for node in line.bad_nodes for name in node.names
+    }
 
 
 def cause_rates(fault: str, tries: int, pool: int = 8) -> tuple[float, float]:

@@ -48,14 +48,19 @@ def session(seed, spread=None, slower=0, cases=CASES):
     logs += 0.03 * turns[:, :, None] / turns.size  # The machine drifts by 3 % over a session.
     logs[:, 1, :slower] += STEP
 
-    sides = [[Measurement({"name": str(case)}, value, launch=Run(f"{side}-{pair}", hosts=(f"{side}-{pair}",)))
-              for pair, launch in enumerate(np.exp(logs[:, side]).tolist()) for case, value in enumerate(launch)]
-             for side in (0, 1)]
+    sides = [
+        [
+            Measurement({"name": str(case)}, value, launch=Run(f"{side}-{pair}", hosts=(f"{side}-{pair}",)))
+            for pair, launch in enumerate(np.exp(logs[:, side]).tolist())
+            for case, value in enumerate(launch)
+        ]
+        for side in (0, 1)
+    ]
     rows = sequential_testing.decide(
         lambda pairs, alpha: compare(*(side[: pairs * cases] for side in sides), 0.05, [], alpha)
     )
     pairs = len(rows[0].new_launches)
-    base, new = (side[:pairs * cases] for side in sides)
+    base, new = (side[: pairs * cases] for side in sides)
     notes = notes_of("base", base, [], new) + notes_of("new", new, [], base)
     return [row.verdict for row in rows], pairs, Comparison("", "", rows, 0.05, notes=notes).exit_code
 
@@ -92,8 +97,10 @@ def young_checks(seed, noise, cases, last=15):
     values = np.exp(random.uniform(0.03, 0.04, cases) * noise(random, (last, cases))).tolist()
     series = [Series(str(case), "ns", ()) for case in range(cases)]
     additions = [Addition(str(night), "", {}, dict(enumerate(row))) for night, row in enumerate(values)]
-    return [outcome(History(series, additions[:count], [Baseline("0", "")]), Path(), 0.05)[0]
-            for count in range(changepoints.MIN_ENTRIES, last + 1)]
+    return [
+        outcome(History(series, additions[:count], [Baseline("0", "")]), Path(), 0.05)[0]
+        for count in range(changepoints.MIN_ENTRIES, last + 1)
+    ]
 
 
 def steps_found(seed, noise, stepping=10):
@@ -101,7 +108,7 @@ def steps_found(seed, noise, stepping=10):
     at = int(np.random.default_rng([seed, 1]).integers(changepoints.MIN_ENTRIES, 363))
     logs = nights(seed, at + 3, noise)
     logs[:stepping, at:] += STEP
-    return np.logical_or.accumulate([alarms(logs[:, :at + night])[:stepping] for night in (1, 2, 3)]).mean(axis=1)
+    return np.logical_or.accumulate([alarms(logs[:, : at + night])[:stepping] for night in (1, 2, 3)]).mean(axis=1)
 
 
 def collective_logs(seed, spread, shape):
@@ -113,17 +120,27 @@ def collective_logs(seed, spread, shape):
 def collectives_session(seed, spread, factor=1, cases=20):
     """Whether `ab` fails. The steps are steady, and the new side's collectives take `factor` times as long."""
     times = np.exp(collective_logs(seed, spread, (2, sequential_testing.CONFIRMED, cases))) * [[[1]], [[factor]]]
-    sides = [[Measurement({"name": str(case)}, 1.0, details=Details(collectives={"plan": time}))
-              for launch in side for case, time in enumerate(launch)] for side in times.tolist()]
+    sides = [
+        [
+            Measurement({"name": str(case)}, 1.0, details=Details(collectives={"plan": time}))
+            for launch in side
+            for case, time in enumerate(launch)
+        ]
+        for side in times.tolist()
+    ]
     rows = sequential_testing.decide(
-        lambda pairs, alpha: compare(*(side[: pairs * cases] for side in sides), 0.05, [], alpha))
+        lambda pairs, alpha: compare(*(side[: pairs * cases] for side in sides), 0.05, [], alpha)
+    )
     return any(row.fails for row in rows)
 
 
 def collectives_alarm(logs):
     """Whether the last night fails. `logs` has a row for each night, and the eighth is the baseline."""
-    trends = changepoints.trends([(case, changepoints.MIN_ENTRIES - 1) for case in logs.T],
-                                 collectives.threshold_for(0.05), check.COLLECTIVES_CARE)
+    trends = changepoints.trends(
+        [(case, changepoints.MIN_ENTRIES - 1) for case in logs.T],
+        collectives.threshold_for(0.05),
+        check.COLLECTIVES_CARE,
+    )
     return any(trend.finding.verdict == "slower" for trend in trends)
 
 
@@ -135,32 +152,56 @@ def halved_link(seed, spread, quiet_nights, cases=20):
 
 
 def print_collectives(count=200, years=8, cases=20):
-    print("| noise | false alarms of `ab` | `ab` finds half the bandwidth | false nights in each year | false at "
-          "entries 9 to 15 | found by the first, second night after 8 nights | after 60 |")
+    print(
+        "| noise | false alarms of `ab` | `ab` finds half the bandwidth | false nights in each year | false at "
+        "entries 9 to 15 | found by the first, second night after 8 nights | after 60 |"
+    )
     print("| --- " * 7 + "|")
     for spread in (0.02, 0.05, 0.1, 0.2):
         false, found = (sum(collectives_session(seed, spread, factor) for seed in range(count)) for factor in (1, 2))
         all_years = [collective_logs(1000 + seed, spread, (365, cases)) for seed in range(years)]
         yearly = [sum(collectives_alarm(logs[:night]) for night in range(9, 366)) for logs in all_years]
-        young = np.mean([collectives_alarm(collective_logs(seed, spread, (15, cases))[:night])
-                         for seed in range(count) for night in range(9, 16)])
+        young = np.mean(
+            [
+                collectives_alarm(collective_logs(seed, spread, (15, cases))[:night])
+                for seed in range(count)
+                for night in range(9, 16)
+            ]
+        )
         shares = [np.mean([halved_link(seed, spread, quiet) for seed in range(count)], axis=0) for quiet in (8, 60)]
-        print(f"| {100 * spread:g} % | {false} of {count} | {found} of {count} | {', '.join(map(str, yearly))} | "
-              f"{100 * young:.1f} % | {' | '.join(f'{100 * a:.0f}, {100 * b:.0f} %' for a, b in shares)} |", flush=True)
+        print(
+            f"| {100 * spread:g} % | {false} of {count} | {found} of {count} | {', '.join(map(str, yearly))} | "
+            f"{100 * young:.1f} % | {' | '.join(f'{100 * a:.0f}, {100 * b:.0f} %' for a, b in shares)} |",
+            flush=True,
+        )
 
 
 def print_ab(count=300):
-    print("| cases | run-to-run noise | really slower | detected | false `slower` or `faster` | exit code 3 "
-          "| mean number of pairs |")
+    print(
+        "| cases | run-to-run noise | really slower | detected | false `slower` or `faster` | exit code 3 "
+        "| mean number of pairs |"
+    )
     print("| --- " * 7 + "|")
-    for cases, spread, slower in ((200, None, 0), (5, None, 0), (200, 0.06, 0), (20, 0.06, 0), (5, 0.06, 0),
-                                  (1, 0.06, 0), (200, 0.02, 1), (5, 0.02, 1), (200, None, 40)):
+    for cases, spread, slower in (
+        (200, None, 0),
+        (5, None, 0),
+        (200, 0.06, 0),
+        (20, 0.06, 0),
+        (5, 0.06, 0),
+        (1, 0.06, 0),
+        (200, 0.02, 1),
+        (5, 0.02, 1),
+        (200, None, 40),
+    ):
         verdicts, pairs, codes = zip(*(session(seed, spread, slower, cases) for seed in range(count)), strict=True)
         found = sum(trial[:slower].count("slower") for trial in verdicts)
         false = sum(bool({"slower", "faster"} & set(trial[slower:])) for trial in verdicts)
-        print(f"| {cases} | {f'{100 * spread:g}' if spread else '1 to 4'} % | {slower} | "
-              f"{f'{100 * found / count / slower:.1f} %' if slower else '-'} | {false} of {count} | "
-              f"{codes.count(3)} of {count} | {np.mean(pairs):.1f} |", flush=True)
+        print(
+            f"| {cases} | {f'{100 * spread:g}' if spread else '1 to 4'} % | {slower} | "
+            f"{f'{100 * found / count / slower:.1f} %' if slower else '-'} | {false} of {count} | "
+            f"{codes.count(3)} of {count} | {np.mean(pairs):.1f} |",
+            flush=True,
+        )
 
 
 def print_young(count=100):
@@ -168,8 +209,11 @@ def print_young(count=100):
     print("| --- " * 5 + "|")
     for cases in (200, 20, 5, 1):
         for name, noise in (("normal", normal), ("heavy tails", heavy)):
-            ends = [(checked.exit_code, checked.decided) for seed in range(count)
-                    for checked in young_checks(seed, noise, cases)]
+            ends = [
+                (checked.exit_code, checked.decided)
+                for seed in range(count)
+                for checked in young_checks(seed, noise, cases)
+            ]
             shares = (f"{100 * ends.count(end) / len(ends):.1f} %" for end in ((1, True), (3, True), (3, False)))
             print(f"| {cases} | {name} | {' | '.join(shares)} |", flush=True)
 

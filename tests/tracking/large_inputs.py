@@ -24,8 +24,10 @@ def write_launches(random):
         for launch in range(20):
             times = 6e8 * np.exp(random.normal(0, 0.02, (200, 1)) + random.normal(0, 0.02, (200, 500)))
             times[:4] *= [[1.18], [1.09], [1.045], [0.85]] if side == "new" else 1
-            document["cases"] = [real[case % len(real)] | {"workload": {"name": f"net{case}"}, "samples_ns": samples}
-                                 for case, samples in enumerate(times.round().tolist())]
+            document["cases"] = [
+                real[case % len(real)] | {"workload": {"name": f"net{case}"}, "samples_ns": samples}
+                for case, samples in enumerate(times.round().tolist())
+            ]
             Path(side, f"{launch}.json").write_text(json.dumps(document))
 
 
@@ -36,8 +38,10 @@ def write_history(random):
     logs[100:, 2] -= 0.3
     logs[200:210, 3] += 0.2
     series = [Series(f"ddp on net{case}", "ns", ()) for case in range(200)]
-    additions = [Addition(f"night-{night}", "2026-01-01", {}, dict(enumerate(values)))
-                 for night, values in enumerate((6e8 * np.exp(logs)).tolist())]
+    additions = [
+        Addition(f"night-{night}", "2026-01-01", {}, dict(enumerate(values)))
+        for night, values in enumerate((6e8 * np.exp(logs)).tolist())
+    ]
     with store.changing(Path("mergewise-history.db")) as db:
         store.merge(db, History(series, additions, []))
         store.move_baseline(db, Baseline("night-30", "2026-01-01"))

@@ -22,9 +22,13 @@ from mergewise_track.verdicts import Comparison
 
 BYTES, MIN_BACKWARD_NS, THRESHOLD = 1 << 24, 4e8, 0.05
 # Each kind of job says whether it has a ratio, real layers and a slowed link.
-JOBS = {"fixed batch": (False, True, False), "scaled layers": (True, False, False),
-        "scaled layers, slowed link": (True, False, True), "fitted batch": (True, True, False),
-        "fitted batch, slowed link": (True, True, True)}
+JOBS = {
+    "fixed batch": (False, True, False),
+    "scaled layers": (True, False, False),
+    "scaled layers, slowed link": (True, False, True),
+    "fitted batch": (True, True, False),
+    "fitted batch, slowed link": (True, True, True),
+}
 PARTS = ("link", "compute", "compressor", "plan")
 
 
@@ -63,6 +67,7 @@ def fitted(job, link_ns, compute):
 
 def document(site, dice):
     """Returns a result. The compressor is a small share of each step, and so is the compute of a fixed batch."""
+
     def roughly(time):
         return time * dice.gauss(1, 2 * site.noise)
 
@@ -73,23 +78,48 @@ def document(site, dice):
     link_cost, kernel_cost = (usual_link_ns, 5e6) if site.repeats else (roughly(link_ns), roughly(kernels_ns))
     batch, scale, waits = fitted(site.job, link_cost, 1 if site.repeats else compute)
     backward = backward_ns(compute, batch) * (scale or 1)
-    workload = {"name": "net", "batch": batch, "bytes": BYTES, "forward_ns": backward / 2, "backward_ns": backward,
-                "requested_comm_ratio": 1 if has_ratio else None, "time_scale": scale,
-                "slowed_link": {"factor": 4, "latency_ns": 0, "ns_per_byte": waits / BYTES} if is_slowed else None}
+    workload = {
+        "name": "net",
+        "batch": batch,
+        "bytes": BYTES,
+        "forward_ns": backward / 2,
+        "backward_ns": backward,
+        "requested_comm_ratio": 1 if has_ratio else None,
+        "time_scale": scale,
+        "slowed_link": {"factor": 4, "latency_ns": 0, "ns_per_byte": waits / BYTES} if is_slowed else None,
+    }
     best = 1.5 * backward + 0.6 * (link_cost + waits) + kernel_cost
     step = 1.5 * backward + 0.6 * (link_ns + waits) + kernels_ns
     plans = dict.fromkeys(site.strategies, 1) | {site.strategies[-1]: site.plan}
-    cases = [{"workload": workload, "strategy": strategy, "compressor": "topk", "ranks": 2, "status": "ok",
-              "profile": "net", "plan": {"groups": [int(10 * factor)], "collective": "all_reduce"},
-              "optimal_ns": best, "predicted_ns": best * factor,
-              "samples_ns": [step * factor * dice.gauss(1, site.noise)],
-              "collectives_ns": roughly(link_ns) + waits, "slowed_by_ns": waits,
-              "breakdown": {"labels_ns": {"pack": roughly(kernels_ns)}}} for strategy, factor in plans.items()]
-    profile = {"all_reduce": {"b_ns_per_byte": (link_cost + waits) / BYTES},
-               "compressors": {"topk": {"compress": {"b_ns_per_byte": kernel_cost / BYTES}}}}
-    return {"schema": "mergewise/result/1", "cases": cases, "profiles": {"net": profile},
-            "calibrations": [] if site.repeats else [{"profile": "net"}],
-            "setup": {"repeats": "2026-01-01" if site.repeats else ""}}
+    cases = [
+        {
+            "workload": workload,
+            "strategy": strategy,
+            "compressor": "topk",
+            "ranks": 2,
+            "status": "ok",
+            "profile": "net",
+            "plan": {"groups": [int(10 * factor)], "collective": "all_reduce"},
+            "optimal_ns": best,
+            "predicted_ns": best * factor,
+            "samples_ns": [step * factor * dice.gauss(1, site.noise)],
+            "collectives_ns": roughly(link_ns) + waits,
+            "slowed_by_ns": waits,
+            "breakdown": {"labels_ns": {"pack": roughly(kernels_ns)}},
+        }
+        for strategy, factor in plans.items()
+    ]
+    profile = {
+        "all_reduce": {"b_ns_per_byte": (link_cost + waits) / BYTES},
+        "compressors": {"topk": {"compress": {"b_ns_per_byte": kernel_cost / BYTES}}},
+    }
+    return {
+        "schema": "mergewise/result/1",
+        "cases": cases,
+        "profiles": {"net": profile},
+        "calibrations": [] if site.repeats else [{"profile": "net"}],
+        "setup": {"repeats": "2026-01-01" if site.repeats else ""},
+    }
 
 
 def compared(old, new, dice):
@@ -117,10 +147,14 @@ def print_rates(trials):
         new = replace(old, **{part: 1.3}) if part else old
         tries = range(trials if part else 4 * trials)
         cells = [Counter(compared(old, new, dice).exit_code for _ in tries)]
-        cells += [Counter(checked(history_of([old] * 10 + [new] * nights, dice)).exit_code for _ in tries)
-                  for nights in (1, 3)]
-        print(f"{job:27} {'repeated' if repeats else 'fresh':9} {part or 'no loss':11}",
-              *(f"{cell[0]}/{cell[1]}/{cell[3]}".ljust(10) for cell in cells))
+        cells += [
+            Counter(checked(history_of([old] * 10 + [new] * nights, dice)).exit_code for _ in tries)
+            for nights in (1, 3)
+        ]
+        print(
+            f"{job:27} {'repeated' if repeats else 'fresh':9} {part or 'no loss':11}",
+            *(f"{cell[0]}/{cell[1]}/{cell[3]}".ljust(10) for cell in cells),
+        )
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ def test_it_runs_recorded_pairs_and_confirms_a_suspicion(mergewise, factor, code
     Path("b").write_text(result({"ddp": factor}))
     done = mergewise("ab --base", BASE, "--new", NEW)
     assert done.code == code and "left" in done.err
-    assert launches() == json.loads(Path("out/ab/ab.json").read_text())["order"][:2 * pairs]
+    assert launches() == json.loads(Path("out/ab/ab.json").read_text())["order"][: 2 * pairs]
     assert set(zip(launches()[::2], launches()[1::2], strict=True)) == {("base", "new"), ("new", "base")}
     assert mergewise("compare out/ab/base out/ab/new").out == done.out
 
@@ -43,12 +43,15 @@ def test_out_is_an_empty_folder_whatever_its_name(mergewise):
     assert done.code == 0 and len(list(Path("it's $(x)").glob("*/0?/?"))) == 10
 
 
-@pytest.mark.parametrize(("fault", "said"), [("exit 7", "exit code 7"), ("exit", "left no result"),
-                                             ("kill $PPID; exec sleep 600", "stopped by a signal")])
+@pytest.mark.parametrize(
+    ("fault", "said"),
+    [("exit 7", "exit code 7"), ("exit", "left no result"), ("kill $PPID; exec sleep 600", "stopped by a signal")],
+)
 def test_after_a_failure_it_resumes_without_measuring_twice(mergewise, fault, said):
     new = f"if [ -e out/ab/new/03 ] && mkdir once; then echo last words >&2; {fault}; fi; {NEW}"
-    done = subprocess.run(["mergewise", "ab", "--base", BASE, "--new", new], capture_output=True, text=True,
-                          timeout=120, check=False)
+    done = subprocess.run(
+        ["mergewise", "ab", "--base", BASE, "--new", new], capture_output=True, text=True, timeout=120, check=False
+    )
     assert done.returncode == 3 and said in done.stderr and "| last words" in done.stderr
     assert mergewise("ab --resume --base other").code == 2
     assert mergewise("ab --resume").code == 0 and len(launches()) == 10

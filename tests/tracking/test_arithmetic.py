@@ -12,15 +12,26 @@ from samples import name, result, side
 
 def on_gpu(precision: str, cudnn: int | None, factor: float = 1) -> str:
     """Without a number of convolutions, it is the result of an older release."""
-    compute = None if cudnn is None else {
-        "precision": precision, "cudnn_convolutions": cudnn, "gemm_convolutions": 53 - cudnn}
+    compute = (
+        None
+        if cudnn is None
+        else {"precision": precision, "cudnn_convolutions": cudnn, "gemm_convolutions": 53 - cudnn}
+    )
     document = json.loads(result({"ddp": factor}, {"gpu": {"name": "A100"}}, compute=compute))
     return json.dumps(document | {"config": {"compute": {"mode": "gemm", "precision": precision}}})
 
 
-PAIRS = pytest.mark.parametrize(("old", "new", "comparable"), [
-    (("tf32", None), ("tf32", 0), True), (("tf32", None), ("fp32", 0), False), (("tf32", None), ("tf32", 53), False),
-    (("bf16", 53), ("bf16", 53), True), (("bf16", 53), ("fp16", 53), False), (("bf16", 53), ("bf16", 52), False)])
+PAIRS = pytest.mark.parametrize(
+    ("old", "new", "comparable"),
+    [
+        (("tf32", None), ("tf32", 0), True),
+        (("tf32", None), ("fp32", 0), False),
+        (("tf32", None), ("tf32", 53), False),
+        (("bf16", 53), ("bf16", 53), True),
+        (("bf16", 53), ("fp16", 53), False),
+        (("bf16", 53), ("bf16", 52), False),
+    ],
+)
 
 
 @PAIRS
@@ -28,11 +39,13 @@ def test_only_the_same_work_is_compared(mergewise: Any, old: Any, new: Any, comp
     side("old", lambda noise: on_gpu(*old, noise))
     side("new", lambda noise: on_gpu(*new, 2 * noise))
     assert mergewise("compare old new --format json").verdicts == {
-        name("ddp"): "slower" if comparable else "not comparable"}
+        name("ddp"): "slower" if comparable else "not comparable"
+    }
 
 
-@pytest.mark.parametrize(("new", "rule"), [
-    (("bf16", 0), "precision=tf32:bf16"), (("tf32", 53), "cudnn_convolutions=none:53 of 53")])
+@pytest.mark.parametrize(
+    ("new", "rule"), [(("bf16", 0), "precision=tf32:bf16"), (("tf32", 53), "cudnn_convolutions=none:53 of 53")]
+)
 def test_match_pairs_them_on_purpose(mergewise: Any, new: Any, rule: str) -> None:
     side("old", lambda noise: on_gpu("tf32", None, noise))
     side("new", lambda noise: on_gpu(*new, noise / 2))

@@ -20,9 +20,14 @@ def test_a_loss_in_the_first_nights_of_a_new_case_fails(good_nights, factor, cod
     assert checked(history_of(sites, random.Random(1))).exit_code == code
 
 
-@pytest.mark.parametrize(("part", "repeats", "lacking"), [
-    ("link", True, {"unslowed": {}}), ("compute", False, {"unscaled_ns": 0}),
-    ("compressor", True, {"compressing": {}})])
+@pytest.mark.parametrize(
+    ("part", "repeats", "lacking"),
+    [
+        ("link", True, {"unslowed": {}}),
+        ("compute", False, {"unscaled_ns": 0}),
+        ("compressor", True, {"compressing": {}}),
+    ],
+)
 @pytest.mark.parametrize(("factor", "code"), [(1, 0), (1.35, 1)])
 def test_a_loss_in_the_first_nights_after_an_upgrade_fails(part, repeats, lacking, factor, code):
     site = replace(USUAL, repeats=repeats)

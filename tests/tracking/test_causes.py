@@ -20,16 +20,27 @@ ASPECTS = ["plan", "layer times", "calibrated costs", "software and hosts"]
 
 def recorded(noise=1, forward=10, exposed=5, latency=1, groups=(1, 4), hosts=("n1", "n2"), calibrated=True):
     """A result whose iteration is its forward pass, 10 ms of backward pass, and `exposed` ms of communication."""
-    document = json.loads(result(
-        {"ddp": noise * (forward + 10 + exposed)}, {"host": {"name": "n1"}}, hosts=hosts, profile="p",
-        workload={"name": "net", "batch": 8, "bytes": 1 << 22, "forward_ns": forward * 1e6, "backward_ns": 1e7},
-        plan={"groups": groups, "collective": "all_reduce"}, compute_alone_ns=(forward + 10) * 1e6))
-    return json.dumps(document | {"calibrations": [{"profile": "p"}] * calibrated, "profiles": {"p": {
-        "all_reduce": {"model": "linear", "a_ns": noise * latency * 1e6, "b_ns_per_byte": 0.5}}}})
+    document = json.loads(
+        result(
+            {"ddp": noise * (forward + 10 + exposed)},
+            {"host": {"name": "n1"}},
+            hosts=hosts,
+            profile="p",
+            workload={"name": "net", "batch": 8, "bytes": 1 << 22, "forward_ns": forward * 1e6, "backward_ns": 1e7},
+            plan={"groups": groups, "collective": "all_reduce"},
+            compute_alone_ns=(forward + 10) * 1e6,
+        )
+    )
+    return json.dumps(
+        document
+        | {
+            "calibrations": [{"profile": "p"}] * calibrated,
+            "profiles": {"p": {"all_reduce": {"model": "linear", "a_ns": noise * latency * 1e6, "b_ns_per_byte": 0.5}}},
+        }
+    )
 
 
-@pytest.mark.parametrize(("own", "named"), [
-    ("reduce", {"all_to_all", "reduce", "all_gather"}), ("rounds", {"rounds"})])
+@pytest.mark.parametrize(("own", "named"), [("reduce", {"all_to_all", "reduce", "all_gather"}), ("rounds", {"rounds"})])
 def test_the_costs_of_int8_are_those_of_both_rounds(own, named):
     cost = Cost(a_ns=1)
     compressors = {"int8": Compressor(**{own: cost})}
@@ -48,17 +59,24 @@ def judged(mergewise, how, old, new):
         mergewise("history baseline n0")
         return ["history check"]
     command = "cat {0}/$(cat {0}.count 2>/dev/null | wc -l); echo >> {0}.count"
-    return ["compare a b"] if how == "compare" else [
-        "ab --resume", "--base", command.format("a"), "--new", command.format("b")]
+    return (
+        ["compare a b"]
+        if how == "compare"
+        else ["ab --resume", "--base", command.format("a"), "--new", command.format("b")]
+    )
 
 
 @pytest.mark.parametrize("how", ["compare", "ab", "history"])
-@pytest.mark.parametrize(("keys", "aspect", "said", "compute_ms"), [
-    ({"forward": 20}, "layer times", "forward 10.00 ms -> 20.00 ms", 10),
-    ({"exposed": 15, "groups": (4,)}, "plan", "2 buckets -> 1 bucket", 0),
-    ({"exposed": 15, "groups": (2, 4)}, "plan", "2 buckets -> 2 buckets with other boundaries", 0),
-    ({"exposed": 15, "latency": 6}, "calibrated costs", "all_reduce latency 1.00", 0),
-    ({"exposed": 15, "hosts": ("n1", "n7")}, "software and hosts", "hosts: n1 n2 -> n1 n7", 0)])
+@pytest.mark.parametrize(
+    ("keys", "aspect", "said", "compute_ms"),
+    [
+        ({"forward": 20}, "layer times", "forward 10.00 ms -> 20.00 ms", 10),
+        ({"exposed": 15, "groups": (4,)}, "plan", "2 buckets -> 1 bucket", 0),
+        ({"exposed": 15, "groups": (2, 4)}, "plan", "2 buckets -> 2 buckets with other boundaries", 0),
+        ({"exposed": 15, "latency": 6}, "calibrated costs", "all_reduce latency 1.00", 0),
+        ({"exposed": 15, "hosts": ("n1", "n7")}, "software and hosts", "hosts: n1 n2 -> n1 n7", 0),
+    ],
+)
 def test_a_planted_cause_is_named_and_no_other(mergewise, how, keys, aspect, said, compute_ms):
     words = judged(mergewise, how, recorded, lambda noise: recorded(noise, **keys))
     case = mergewise(*words, "--format", "json").cases[name("ddp")]
@@ -77,15 +95,26 @@ def test_a_changed_plan_is_named_although_the_time_is_the_same(mergewise):
 
 
 def test_pinned_costs_are_not_called_measured(mergewise):
-    words = judged(mergewise, "compare", lambda noise: recorded(noise, calibrated=False),
-                   lambda noise: recorded(noise, exposed=15, calibrated=False))
+    words = judged(
+        mergewise,
+        "compare",
+        lambda noise: recorded(noise, calibrated=False),
+        lambda noise: recorded(noise, exposed=15, calibrated=False),
+    )
     assert "pinned costs (which were not measured)" in mergewise(*words).out
 
 
-@pytest.mark.parametrize(("how", "old", "new"), [
-    ("compare", google, lambda noise: google(2 * noise)),
-    ("history", lambda noise: result({"ddp": 25 * noise}, {"host": {"name": "n1"}}),
-     lambda noise: recorded(noise, forward=20))])
+@pytest.mark.parametrize(
+    ("how", "old", "new"),
+    [
+        ("compare", google, lambda noise: google(2 * noise)),
+        (
+            "history",
+            lambda noise: result({"ddp": 25 * noise}, {"host": {"name": "n1"}}),
+            lambda noise: recorded(noise, forward=20),
+        ),
+    ],
+)
 def test_other_formats_and_older_entries_say_not_recorded(mergewise, how, old, new):
     out = mergewise(*judged(mergewise, how, old, new)).out
     assert "not recorded: plan, layer times, calibrated costs" in out and "Compute" not in out and "hosts:" not in out
@@ -126,8 +155,16 @@ def share_named(factor, runs=5, tries=500):
     """Two costs vary by 10 % between runs, and the first changes by `factor`."""
     logs = np.random.default_rng(1).normal(10, 0.1, (tries, 2, runs, 2))
     logs[:, 1, :, 0] += math.log(factor)
-    return np.mean([bool(causes.cause_of(*([Details(costs={"a": a, "b": b}) for a, b in side] for side in sides), 0,
-                                         None).changed) for sides in np.exp(logs).tolist()])
+    return np.mean(
+        [
+            bool(
+                causes.cause_of(
+                    *([Details(costs={"a": a, "b": b}) for a, b in side] for side in sides), 0, None
+                ).changed
+            )
+            for sides in np.exp(logs).tolist()
+        ]
+    )
 
 
 def test_noise_is_rarely_named_as_a_cause():
@@ -135,10 +172,15 @@ def test_noise_is_rarely_named_as_a_cause():
 
 
 @pytest.mark.parametrize("how", ["compare", "ab", "history"])
-@pytest.mark.parametrize(("keys", "flags"), [
-    ({"flags": ["machine_bound", "oversubscribed"]}, ["machine_bound"]), ({"flags": ["one_host"]}, []),
-    ({"flags": ["unstable"], "trust": {"level": "trusted", "causes": []}}, []),
-    ({"trust": {"level": "distrusted", "causes": ["later\nflag"]}}, ["later\nflag"])])
+@pytest.mark.parametrize(
+    ("keys", "flags"),
+    [
+        ({"flags": ["machine_bound", "oversubscribed"]}, ["machine_bound"]),
+        ({"flags": ["one_host"]}, []),
+        ({"flags": ["unstable"], "trust": {"level": "trusted", "causes": []}}, []),
+        ({"trust": {"level": "distrusted", "causes": ["later\nflag"]}}, ["later\nflag"]),
+    ],
+)
 def test_distrust_changes_the_first_line_and_the_json_but_not_the_exit_code(mergewise, how, keys, flags):
     words = judged(mergewise, how, lambda noise: result({"ddp": noise}), lambda noise: result({"ddp": noise}, **keys))
     done = mergewise(*words)

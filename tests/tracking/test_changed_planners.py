@@ -77,8 +77,25 @@ def test_the_tracker_knows_the_batches_of_the_shipped_config():
 
 
 def test_only_the_corrected_inputs_excuse_another_prediction(mergewise):
-    subprocess.run(["mergewise", "simulate", "standard", "--model", "bert_base", "--model", "resnet50", "--comm-ratio", "1",
-                    "--strategy", "ddp", "-o", "new"], check=True, timeout=120)
+    subprocess.run(
+        [
+            "mergewise",
+            "simulate",
+            "standard",
+            "--model",
+            "bert_base",
+            "--model",
+            "resnet50",
+            "--comm-ratio",
+            "1",
+            "--strategy",
+            "ddp",
+            "-o",
+            "new",
+        ],
+        check=True,
+        timeout=120,
+    )
     old = json.loads(Path("new/result.json").read_text()) | {"method": 7}
     for case in old["cases"]:
         case["predicted_ns"] *= 1.07
@@ -86,13 +103,24 @@ def test_only_the_corrected_inputs_excuse_another_prediction(mergewise):
     assert outcome(mergewise("compare --exact old.json new/result.json --json")) == (1, ["not comparable", "differs"])
 
 
-@pytest.mark.parametrize(("strategy", "options", "change", "excused"), [
-    ("mg_wfbp", {}, "table", True), ("mg_wfbp", {"costs": "table"}, "table", False), ("ddp", {}, "slowed link", True),
-    ("dear", {"cap_bytes": "tuned"}, "real layers", True), ("deferred_gather", {}, "real layers", True),
-    ("dear", {"cap_bytes": 1000}, "real layers", False), ("dear", {"cap_bytes": "tuned"}, "table", False)], ids=str)
+@pytest.mark.parametrize(
+    ("strategy", "options", "change", "excused"),
+    [
+        ("mg_wfbp", {}, "table", True),
+        ("mg_wfbp", {"costs": "table"}, "table", False),
+        ("ddp", {}, "slowed link", True),
+        ("dear", {"cap_bytes": "tuned"}, "real layers", True),
+        ("deferred_gather", {}, "real layers", True),
+        ("dear", {"cap_bytes": 1000}, "real layers", False),
+        ("dear", {"cap_bytes": "tuned"}, "table", False),
+    ],
+    ids=str,
+)
 def test_method_8_excuses_what_it_changed(mergewise, results, strategy, options, change, excused):
     result = results[1]
-    (case,) = result["cases"] = [result["cases"][0] | {"strategy": strategy, "options": options, "named_options": options}]
+    (case,) = result["cases"] = [
+        result["cases"][0] | {"strategy": strategy, "options": options, "named_options": options}
+    ]
     if change != "table":
         result["environment"]["gpu"] = {"name": "H100"}
     if change == "real layers":

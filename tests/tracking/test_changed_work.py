@@ -12,13 +12,24 @@ GPU = {"gpu": {"name": "H100"}}
 
 def replay(noise, method, last_tensor, mode):
     document = json.loads(result({"ddp": noise}, GPU, profile="net"))
-    return json.dumps(document | {"method": method, "config": {"compute": {"mode": mode}},
-                                  "profiles": {"net": {"tensors": [{"name": last_tensor}]}}})
+    return json.dumps(
+        document
+        | {
+            "method": method,
+            "config": {"compute": {"mode": mode}},
+            "profiles": {"net": {"tensors": [{"name": last_tensor}]}},
+        }
+    )
 
 
-@pytest.mark.parametrize(("last_tensor", "mode", "verdict"), [
-    ("transformer.wte.weight", "gemm", "not comparable"), ("transformer.wte.weight", "timed", "same"),
-    ("conv1.weight", "gemm", "same")])
+@pytest.mark.parametrize(
+    ("last_tensor", "mode", "verdict"),
+    [
+        ("transformer.wte.weight", "gemm", "not comparable"),
+        ("transformer.wte.weight", "timed", "same"),
+        ("conv1.weight", "gemm", "same"),
+    ],
+)
 def test_the_loss_changed_only_the_real_work_of_language_models(mergewise, last_tensor, mode, verdict):
     side("a", lambda noise: replay(noise, 4, last_tensor, mode))
     side("b", lambda noise: replay(noise, 5, last_tensor, mode))
@@ -29,10 +40,19 @@ def test_the_loss_changed_only_the_real_work_of_language_models(mergewise, last_
 def test_the_new_load_changed_only_the_points_beside_compute_on_gpus(mergewise, environment, verdict):
     def record(noise, **keys):
         points = [{"bytes": 1 << 20, "ns": 1e5 * noise}]
-        calibrations = [{"collective": "all_reduce", "variant": variant, "points": points}
-                        for variant in ("isolated", "beside_compute")]
-        return json.dumps({"schema": "mergewise/calibration/1", "ranks": 2, "environment": environment,
-                           "calibrations": calibrations, **keys})
+        calibrations = [
+            {"collective": "all_reduce", "variant": variant, "points": points}
+            for variant in ("isolated", "beside_compute")
+        ]
+        return json.dumps(
+            {
+                "schema": "mergewise/calibration/1",
+                "ranks": 2,
+                "environment": environment,
+                "calibrations": calibrations,
+                **keys,
+            }
+        )
 
     side("a", record)
     side("b", lambda noise: record(noise, method=5))
@@ -52,8 +72,9 @@ def test_the_new_wait_changed_only_slowed_links_between_gpus(mergewise, environm
     assert mergewise("compare a b --format json").verdicts == {name("ddp"): verdict}
 
 
-@pytest.mark.parametrize(("strategy", "verdict"),
-                         [("deepspeed", "not comparable"), ("mergecomp", "not comparable"), ("xla", "slower")])
+@pytest.mark.parametrize(
+    ("strategy", "verdict"), [("deepspeed", "not comparable"), ("mergecomp", "not comparable"), ("xla", "slower")]
+)
 def test_the_plans_that_a_release_corrected_are_not_compared(mergewise, strategy, verdict):
     def record(step, method, groups):
         plan = {"groups": groups, "group_bytes": [], "hash": ""}

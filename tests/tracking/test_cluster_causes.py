@@ -21,8 +21,13 @@ DB = Path("mergewise-history.db")
 def add_nights(mergewise, pairs, factor, first=0):
     for night, pair in enumerate(pairs, first):
         hosts = [f"n{number}" for number in pair]
-        Path("r").write_text(result({"ddp": factor * (1 + night % 3 / 200) * (1.4 if "5" in pair else 1)},
-                                    {"host": {"name": hosts[0]}}, hosts=hosts))
+        Path("r").write_text(
+            result(
+                {"ddp": factor * (1 + night % 3 / 200) * (1.4 if "5" in pair else 1)},
+                {"host": {"name": hosts[0]}},
+                hosts=hosts,
+            )
+        )
         mergewise(f"history add r --label d{night}")
     mergewise("history baseline d1")
     return mergewise("history check --html page.html")
@@ -53,11 +58,19 @@ def test_a_node_is_named_after_it_broke_and_until_it_is_repaired(mergewise):
     assert "Slow host" not in add_nights(mergewise, ["45"], 1 / 1.4, 15).out
 
 
-@pytest.mark.parametrize(("key", "old", "new", "changed"), [
-    ("driver", "aabb", "bb", []), ("driver", "aabb", "cc", ["driver: b -> c"]), ("driver", "aaaa", "ba", []),
-    ("NCCL_COMM_ID", "abcd", "ef", []), ("revision", "abcd", "ef", ["revision: d -> e"]), ("host", "abcd", "ef", []),
-    ("host", "abab", "cdcd", ["hosts: a b -> c d"]),
-    ("host", "abcdabcd", "eee", ["e took part in all 3 new runs, and in none of the 8 before"])])
+@pytest.mark.parametrize(
+    ("key", "old", "new", "changed"),
+    [
+        ("driver", "aabb", "bb", []),
+        ("driver", "aabb", "cc", ["driver: b -> c"]),
+        ("driver", "aaaa", "ba", []),
+        ("NCCL_COMM_ID", "abcd", "ef", []),
+        ("revision", "abcd", "ef", ["revision: d -> e"]),
+        ("host", "abcd", "ef", []),
+        ("host", "abab", "cdcd", ["hosts: a b -> c d"]),
+        ("host", "abcdabcd", "eee", ["e took part in all 3 new runs, and in none of the 8 before"]),
+    ],
+)
 def test_only_what_separates_the_sides_has_changed(key, old, new, changed):
     found = software_changes(*([{key: value} for value in values] for values in (old, new)), in_order=True)
     assert list(map(str, found.changed)) == changed
@@ -70,12 +83,22 @@ def cause_with(mergewise, old, new):
     return next(iter(mergewise("compare a b --format json").cases.values()))["cause"]
 
 
-@pytest.mark.parametrize(("line", "said"), [
-    ("n01:7:7 [0] NCCL INFO cudaDriverVersion 120{}0", "CUDA driver: 12.4 -> 12.8"),
-    ("| NVIDIA-SMI 550.1   Driver Version: 550.{}   CUDA Version: 12.4 |", "driver: 550.4 -> 550.8"),
-    *((line, "NCCL_MAX_CTAS: 4 -> 8") for line in (
-        "n01:7:7 [0] NCCL INFO NCCL_MAX_CTAS set by environment to {}.", "+ export 'NCCL_MAX_CTAS={}'",
-        'declare -x NCCL_MAX_CTAS="{}"\r', "srun --export=NCCL_MAX_CTAS={},A=1 all_reduce_perf"))])
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("n01:7:7 [0] NCCL INFO cudaDriverVersion 120{}0", "CUDA driver: 12.4 -> 12.8"),
+        ("| NVIDIA-SMI 550.1   Driver Version: 550.{}   CUDA Version: 12.4 |", "driver: 550.4 -> 550.8"),
+        *(
+            (line, "NCCL_MAX_CTAS: 4 -> 8")
+            for line in (
+                "n01:7:7 [0] NCCL INFO NCCL_MAX_CTAS set by environment to {}.",
+                "+ export 'NCCL_MAX_CTAS={}'",
+                'declare -x NCCL_MAX_CTAS="{}"\r',
+                "srun --export=NCCL_MAX_CTAS={},A=1 all_reduce_perf",
+            )
+        ),
+    ],
+)
 def test_the_driver_and_the_settings_are_read_from_a_log(mergewise, line, said):
     assert cause_with(mergewise, line.format(4), line.format(8))["changed"] == {"software and hosts": [said]}
 
@@ -93,8 +116,11 @@ def on_gpus(*numbers, factor=1):
     document["devices"] = [{"id": number, "name": "A100"} for number in range(8)]
     document["benchmarks"][0]["states"] = [
         state | {"device": number, "name": state["name"].replace("=0", f"={number}")}
-        for at, number in enumerate(numbers, 1) for state in json.loads(nvbench(
-            at * factor, is_skipped=True, skip_reason="too large"))["benchmarks"][0]["states"]]
+        for at, number in enumerate(numbers, 1)
+        for state in json.loads(nvbench(at * factor, is_skipped=True, skip_reason="too large"))["benchmarks"][0][
+            "states"
+        ]
+    ]
     return json.dumps(document)
 
 
@@ -108,12 +134,28 @@ def test_nvbench_pairs_devices_by_position_and_misses_no_skipped_case(mergewise)
 
 @pytest.mark.parametrize("files", [[(1, 2)], [(2, 7)], [(1,), (2,)]])
 def test_series_that_were_named_by_gpu_numbers_continue(mergewise, files):
-    series = [{"name": f"copy Device={number} Elements=2^10", "unit": "ns", "machine": [["gpu", "A100"]]}
-              for number in (1, 2)]
-    Path("old").write_text(json.dumps({
-        "schema": "mergewise/history/1", "series": series, "anchors": [{"label": "0", "moved": ""}], "additions": [
-            {"label": f"{day}", "added": f"2020-01-1{day}T00:00:00Z", "software": {}, "naming": 2,
-             "values": {0: 1e6 + day, 1: 2e6 + day}} for day in range(8)]}))
+    series = [
+        {"name": f"copy Device={number} Elements=2^10", "unit": "ns", "machine": [["gpu", "A100"]]} for number in (1, 2)
+    ]
+    Path("old").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/history/1",
+                "series": series,
+                "anchors": [{"label": "0", "moved": ""}],
+                "additions": [
+                    {
+                        "label": f"{day}",
+                        "added": f"2020-01-1{day}T00:00:00Z",
+                        "software": {},
+                        "naming": 2,
+                        "values": {0: 1e6 + day, 1: 2e6 + day},
+                    }
+                    for day in range(8)
+                ],
+            }
+        )
+    )
     mergewise("history import old")
     for at, numbers in enumerate(files):
         Path(f"{at}").write_text(on_gpus(*numbers, factor=at + 1))

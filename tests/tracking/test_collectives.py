@@ -49,9 +49,15 @@ def test_slower_collectives_fail_and_say_whether_the_step_suffered(mergewise):
     assert "its collectives take 2.00 times as long, and the step suffered too" in done.cases[STEP]["advice"]
 
 
-@pytest.mark.parametrize(("new", "verdict"), [
-    ({"collectives": 3, "groups": (1, 2)}, None), ({"collectives": None}, None),
-    ({"collectives": 1.15}, "same"), ({"collectives": 0.5}, "faster")])
+@pytest.mark.parametrize(
+    ("new", "verdict"),
+    [
+        ({"collectives": 3, "groups": (1, 2)}, None),
+        ({"collectives": None}, None),
+        ({"collectives": 1.15}, "same"),
+        ({"collectives": 0.5}, "faster"),
+    ],
+)
 def test_nothing_else_about_them_changes_a_comparison(mergewise, new, verdict):
     done = compared(mergewise, **new)
     assert (done.code, done.verdicts) == (0, {STEP: "same"})
@@ -106,17 +112,28 @@ def test_in_an_older_history_their_first_entry_may_be_an_outlier(nights):
     assert nights(2, collectives=2).verdicts[COLLECTIVES] == "slower"
 
 
-@pytest.mark.parametrize(("cases", "slower", "nights", "fails"), [
-    (20, 1, 1, False), (2, 1, 1, False), (20, 3, 1, False), (20, 4, 1, True), (2, 2, 1, True), (1, 1, 1, True),
-    (20, 1, 2, True)])
+@pytest.mark.parametrize(
+    ("cases", "slower", "nights", "fails"),
+    [
+        (20, 1, 1, False),
+        (2, 1, 1, False),
+        (20, 3, 1, False),
+        (20, 4, 1, True),
+        (2, 2, 1, True),
+        (1, 1, 1, True),
+        (20, 1, 2, True),
+    ],
+)
 def test_a_single_night_fails_only_if_several_cases_are_slower(cases, slower, nights, fails):
     logs = false_alarms.collective_logs(0, 0.02, (30, cases))
     logs[-nights:, :slower] += math.log(2)
     assert false_alarms.collectives_alarm(logs) == fails
 
 
-@pytest.mark.parametrize(("seed", "spread", "night"), [
-    (1000, 0.05, 76), (1003, 0.1, 213), (1004, 0.2, 153), (1002, 0.2, 229), (1007, 0.2, 108)])
+@pytest.mark.parametrize(
+    ("seed", "spread", "night"),
+    [(1000, 0.05, 76), (1003, 0.1, 213), (1004, 0.2, 153), (1002, 0.2, 229), (1007, 0.2, 108)],
+)
 def test_the_worst_nights_of_eight_noisy_years_pass(seed, spread, night):
     assert not false_alarms.collectives_alarm(false_alarms.collective_logs(seed, spread, (365, 20))[:night])
 

@@ -15,10 +15,18 @@ from scipy import stats
 COMPARE = "compare a b --format json"
 
 
-@pytest.mark.parametrize(("factor", "keys", "verdict", "code"), [
-    (1, {}, "same", 0), (1.2, {}, "slower", 1), (0.8, {}, "faster", 0), (1.02, {"spread": 0}, "same", 0),
-    (2, {"launches": 2}, "unclear", 3), (1, {"spread": 0.4}, "unclear", 3),
-    (1.06, {"spread": 0.06, "launches": 100}, "same", 0)])
+@pytest.mark.parametrize(
+    ("factor", "keys", "verdict", "code"),
+    [
+        (1, {}, "same", 0),
+        (1.2, {}, "slower", 1),
+        (0.8, {}, "faster", 0),
+        (1.02, {"spread": 0}, "same", 0),
+        (2, {"launches": 2}, "unclear", 3),
+        (1, {"spread": 0.4}, "unclear", 3),
+        (1.06, {"spread": 0.06, "launches": 100}, "same", 0),
+    ],
+)
 def test_a_change_counts_when_it_is_significant_and_large(mergewise, factor, keys, verdict, code):
     results("a", {"ddp": 1}, **keys)
     results("b", {"ddp": factor}, **keys)
@@ -38,14 +46,19 @@ def test_the_launches_that_it_asks_for_settle_an_unclear_case(mergewise):
     assert verdicts == ["unclear", "same"] and launches < 25
 
 
-@pytest.mark.parametrize(("keys", "verdict", "code", "said"), [
-    ({"status": "failed", "reason": "a wrong sum"}, "missing", 1, "a wrong sum"),
-    ({"flags": ["pretended"]}, "missing", 1, "no speeds"), ({"ranks": 8}, "not comparable", 3, "ranks: 4 -> 8"),
-    ({"link": {"a_us": 1, "gbps": 2}}, "not comparable", 3, "network: real -> emulated"),
-    ({"environment": {"processor": {"model": "Z80"}}}, "not comparable", 3, "processor: none -> Z80"),
-    ({"environment": {"gpu": {"driver": "590"}}}, "same", 0, "driver: none -> 590"),
-    ({"communicator": "NCCL 2.30.7"}, "same", 0, "NCCL: none -> 2.30.7"),
-    ({"options": {"added_later": 1}}, "same", 0, "added_later")])
+@pytest.mark.parametrize(
+    ("keys", "verdict", "code", "said"),
+    [
+        ({"status": "failed", "reason": "a wrong sum"}, "missing", 1, "a wrong sum"),
+        ({"flags": ["pretended"]}, "missing", 1, "no speeds"),
+        ({"ranks": 8}, "not comparable", 3, "ranks: 4 -> 8"),
+        ({"link": {"a_us": 1, "gbps": 2}}, "not comparable", 3, "network: real -> emulated"),
+        ({"environment": {"processor": {"model": "Z80"}}}, "not comparable", 3, "processor: none -> Z80"),
+        ({"environment": {"gpu": {"driver": "590"}}}, "same", 0, "driver: none -> 590"),
+        ({"communicator": "NCCL 2.30.7"}, "same", 0, "NCCL: none -> 2.30.7"),
+        ({"options": {"added_later": 1}}, "same", 0, "added_later"),
+    ],
+)
 def test_what_differs_beside_the_times_is_named(mergewise, keys, verdict, code, said):
     results("a", {"ddp": 1})
     results("b", {"ddp": 1}, **keys)

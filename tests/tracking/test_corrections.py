@@ -63,8 +63,14 @@ def test_a_label_that_is_used_again_for_far_slower_code_does_not_pass(mergewise,
 
 
 def test_dates_give_the_order_in_any_spelling(add):
-    dates = {"e": "2026-03-02", "a": "1772355600", "c": "2026-03-01T11:00:00Z", "b": "2026-03-01 12:00:00 +0200",
-             "f": "2026-03-02", "d": "2026-03-01T07:00-05:00"}
+    dates = {
+        "e": "2026-03-02",
+        "a": "1772355600",
+        "c": "2026-03-01T11:00:00Z",
+        "b": "2026-03-01 12:00:00 +0200",
+        "f": "2026-03-02",
+        "d": "2026-03-01T07:00-05:00",
+    }
     add("g")
     for label, date in [*dates.items(), ("e", dates["e"])]:
         add(label, "--date", date)
@@ -78,10 +84,20 @@ def test_an_entry_moves_between_entries_of_one_date(mergewise, add):
         assert mergewise(f"history move {words}").code == 0 and labels() == list(order)
 
 
-@pytest.mark.parametrize(("label", "given", "code"), [
-    (COMMIT[:8], COMMIT, 0), (COMMIT, COMMIT[:7], 0), (COMMIT[:8], COMMIT.upper(), 0), (COMMIT[:8], COMMIT[:6], 0),
-    (f"v1.2-4-g{COMMIT[:7]}", COMMIT, 0), ("12345678", "12345678" + COMMIT[8:], 0), ("night-1", "night-12", 2),
-    ("1234567", "12345678", 2), (COMMIT[:8], "3fa9c1d3" + COMMIT[8:], 2)])
+@pytest.mark.parametrize(
+    ("label", "given", "code"),
+    [
+        (COMMIT[:8], COMMIT, 0),
+        (COMMIT, COMMIT[:7], 0),
+        (COMMIT[:8], COMMIT.upper(), 0),
+        (COMMIT[:8], COMMIT[:6], 0),
+        (f"v1.2-4-g{COMMIT[:7]}", COMMIT, 0),
+        ("12345678", "12345678" + COMMIT[8:], 0),
+        ("night-1", "night-12", 2),
+        ("1234567", "12345678", 2),
+        (COMMIT[:8], "3fa9c1d3" + COMMIT[8:], 2),
+    ],
+)
 def test_a_commit_is_found_by_any_length_of_its_hash(mergewise, add, label, given, code):
     add(label)
     add(label)
@@ -92,7 +108,9 @@ def test_a_commit_is_found_by_any_length_of_its_hash(mergewise, add, label, give
 def test_a_baseline_lists_what_it_accepts(mergewise, stepped):
     done = json.loads(mergewise("history baseline n11 --format json").out)
     assert {(row["name"], row["verdict"]) for row in done["accepted"]} == {
-        (name("ddp"), "slower"), (name("wfbp"), "missing")}
+        (name("ddp"), "slower"),
+        (name("wfbp"), "missing"),
+    }
     mergewise("history baseline n0")
     assert f"{name('ddp')}: slower, " in (said := mergewise("history baseline n9").out) and "wfbp" not in said
 
@@ -164,11 +182,21 @@ def test_what_is_removed_stays_removed(mergewise, stepped):
     assert "Added 0 of 12" in mergewise("history import before.json").out and store.read(DB) == after
 
 
-@pytest.mark.parametrize(("words", "said"), [
-    ("remove a", "is a baseline"), ("remove", "expected the LABEL"), ("remove --case batch", "matches 2 cases"),
-    ("remove x", "no single entry"), ("rename ddp wfbp", "has both"), ("rename dpp x", "the nearest are"),
-    ("rename a b", "already"), ("move a --after a", "after itself"), ("baseline b --case x", "no case"),
-    ("add r --label c --after x", "no single entry")])
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ("remove a", "is a baseline"),
+        ("remove", "expected the LABEL"),
+        ("remove --case batch", "matches 2 cases"),
+        ("remove x", "no single entry"),
+        ("rename ddp wfbp", "has both"),
+        ("rename dpp x", "the nearest are"),
+        ("rename a b", "already"),
+        ("move a --after a", "after itself"),
+        ("baseline b --case x", "no case"),
+        ("add r --label c --after x", "no single entry"),
+    ],
+)
 def test_a_wrong_correction_is_one_sentence_and_changes_nothing(mergewise, add, words, said):
     for label in "ab":
         add(label, ddp=1, wfbp=1)

@@ -11,20 +11,37 @@ PLAN = "plan --profile p.json --strategy ddp --out"
 
 
 def make(command, out, cap=800, forward_ns=1000, size=400, workload="{profile: p.json}"):
-    model = {"name": "net", "forward_ns": forward_ns,
-             "tensors": [{"name": name, "bytes": size, "backward_ns": 100} for name in "abcde"]}
+    model = {
+        "name": "net",
+        "forward_ns": forward_ns,
+        "tensors": [{"name": name, "bytes": size, "backward_ns": 100} for name in "abcde"],
+    }
     Path("m.json").write_text(json.dumps(model | {"schema": "mergewise/model/1"}))
-    Path("p.json").write_text(json.dumps(model | {
-        "schema": "mergewise/profile/1", "ranks": 2, "options": {"first_cap_bytes": cap},
-        "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
+    Path("p.json").write_text(
+        json.dumps(
+            model
+            | {
+                "schema": "mergewise/profile/1",
+                "ranks": 2,
+                "options": {"first_cap_bytes": cap},
+                "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1},
+            }
+        )
+    )
     Path("c.yaml").write_text(f"{{name: c, workloads: [{workload}], strategies: [ddp]}}")
     subprocess.run(["mergewise", *command.split(), out], check=True)
 
 
 @pytest.mark.parametrize("command", [PLAN, "simulate c --out"])
-@pytest.mark.parametrize(("change", "said"), [
-    ({"cap": 1600}, "the boundary after `b` moved by 2 tensors"), ({"cap": 9999}, "messages went from 2 to 1"),
-    ({"forward_ns": 1001}, "ns (+1)"), ({"size": 404}, "808 bytes instead of 800")])
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        ({"cap": 1600}, "the boundary after `b` moved by 2 tensors"),
+        ({"cap": 9999}, "messages went from 2 to 1"),
+        ({"forward_ns": 1001}, "ns (+1)"),
+        ({"size": 404}, "808 bytes instead of 800"),
+    ],
+)
 def test_a_difference_is_said_in_words(mergewise, command, change, said):
     make(command, "a")
     make(command, "b", **change)
@@ -34,8 +51,10 @@ def test_a_difference_is_said_in_words(mergewise, command, change, said):
         assert done.code == 1 and said in done.out and "ddp on net" in done.out
 
 
-@pytest.mark.parametrize(("change", "code", "said"), [
-    ({}, 0, "1 same"), ({"forward_ns": 2000}, 3, "costs differ"), ({"workload": "{file: m.json}"}, 3, "pin them")])
+@pytest.mark.parametrize(
+    ("change", "code", "said"),
+    [({}, 0, "1 same"), ({"forward_ns": 2000}, 3, "costs differ"), ({"workload": "{file: m.json}"}, 3, "pin them")],
+)
 def test_runs_are_compared_only_with_the_same_pinned_costs(mergewise, change, code, said):
     make("run c --ranks 2 --out", "a")
     make("run c --ranks 2 --out", "b", **change)

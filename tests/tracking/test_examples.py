@@ -37,10 +37,18 @@ def install(prefix, forward_ms=5):
     for key, value in (("strategies", "[single]"), ("iterations", "{block: 1, max: 5}"), ("budget", "20s")):
         text = re.sub(rf"(?m)^{key}: .*", f"{key}: {value}", text)
     (configs / "ci.yaml").write_text(text)
-    (configs / re.search(r"\{profile: (.*)\}", text)[1]).write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "net", "forward_ns": forward_ms * 10**6, "ranks": 2,
-        "tensors": [{"name": "t", "bytes": 4, "backward_ns": 0}],
-        "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
+    (configs / re.search(r"\{profile: (.*)\}", text)[1]).write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "net",
+                "forward_ns": forward_ms * 10**6,
+                "ranks": 2,
+                "tensors": [{"name": "t", "bytes": 4, "backward_ns": 0}],
+                "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1},
+            }
+        )
+    )
     program.parent.mkdir()
     shutil.copy(needs.BUILD / "bin/mergewise", program)
     script(program.with_name("mergewise-report"), f'exec {sys.executable} -m mergewise_report "$@"')
@@ -54,10 +62,20 @@ def checkout(directory, program):
 
 def run(recipe, **variables):
     text = (RECIPES / recipe).read_text()
-    pattern = {"github": r"run: \|\n((?: {10}.*\n)+)", "gitlab": r"(?m)^    - (.*)",
-               "Jenkinsfile": r"sh '+([^']+)'", "slurm": r"(?s).+"}[recipe.partition("-")[0]]
-    done = subprocess.run(["sh", "-ec", "\n".join(map(textwrap.dedent, re.findall(pattern, text)))], check=False,
-                          capture_output=True, text=True, timeout=1200, env=os.environ | variables)
+    pattern = {
+        "github": r"run: \|\n((?: {10}.*\n)+)",
+        "gitlab": r"(?m)^    - (.*)",
+        "Jenkinsfile": r"sh '+([^']+)'",
+        "slurm": r"(?s).+",
+    }[recipe.partition("-")[0]]
+    done = subprocess.run(
+        ["sh", "-ec", "\n".join(map(textwrap.dedent, re.findall(pattern, text)))],
+        check=False,
+        capture_output=True,
+        text=True,
+        timeout=1200,
+        env=os.environ | variables,
+    )
     assert all(Path(file).exists() for file in re.findall(r"[\w-]+\.(?:html|xml)", text)), done.stderr
     assert "no known kind" not in done.stdout, "what a run leaves beside its result is no lost run"
     return done
@@ -72,8 +90,10 @@ def runner(empty_directory, tmp_path, monkeypatch):
 def repeat_first_night(mergewise, *options):
     """Fills the history with copies of the run in out/1, which differ by 0.5 %. The first entry is the baseline."""
     first = json.loads(mergewise("history list --format json", *options).out)["entries"][0]["label"]
-    documents = [json.loads(file.read_text())
-                 for file in [*Path("out/1").glob("result.json"), *Path("out/1").glob("*.calibration.json")]]
+    documents = [
+        json.loads(file.read_text())
+        for file in [*Path("out/1").glob("result.json"), *Path("out/1").glob("*.calibration.json")]
+    ]
     Path("night").mkdir()
     for night in range(8):
         factor = 1.005 if night % 2 else 1 / 1.005
@@ -98,20 +118,30 @@ def test_every_recipe_says_what_it_detects_and_has_a_test():
 def test_a_slower_nccl_turns_the_gitlab_job_red(mergewise):
     def logs(night, factor, version):
         for number in (1, 2, 3):
-            Path(f"{number}.log").write_text(nccl_samples.log(factor * (1 + (night % 3 + number) / 500), pid=number)
-                                             .replace("22703", version))
+            Path(f"{number}.log").write_text(
+                nccl_samples.log(factor * (1 + (night % 3 + number) / 500), pid=number).replace("22703", version)
+            )
 
     def job(night, factor, version, baseline=""):
         logs(night, factor, version)
-        return run("gitlab-nccl.yml", CI_PROJECT_ID="7", CI_JOB_ID=str(night), GPUS="4", BASELINE=baseline,
-                   CI_COMMIT_SHORT_SHA=f"{COMMIT[:7]}{(night + 7) % 16:x}", CI_PROJECT_URL="https://example.com/a/b",
-                   CI_COMMIT_TIMESTAMP=f"2026-03-{night + 10}T14:30:00+01:00")
+        return run(
+            "gitlab-nccl.yml",
+            CI_PROJECT_ID="7",
+            CI_JOB_ID=str(night),
+            GPUS="4",
+            BASELINE=baseline,
+            CI_COMMIT_SHORT_SHA=f"{COMMIT[:7]}{(night + 7) % 16:x}",
+            CI_PROJECT_URL="https://example.com/a/b",
+            CI_COMMIT_TIMESTAMP=f"2026-03-{night + 10}T14:30:00+01:00",
+        )
 
     script("tools/all_reduce_perf", 'echo >> calls; cat "$((($(wc -l < calls) - 1) % 3 + 1)).log"')
     for night in range(8):
         logs(night, 1, "22703")
-        mergewise(f"history add 1.log 2.log 3.log --db mergewise/7.db --date 2026-03-0{night + 1} --label",
-                  f"n{night}" if night else COMMIT[:8])
+        mergewise(
+            f"history add 1.log 2.log 3.log --db mergewise/7.db --date 2026-03-0{night + 1} --label",
+            f"n{night}" if night else COMMIT[:8],
+        )
     done = job(8, 1, "22703", baseline=COMMIT)
     assert done.returncode == 0 and "The baseline is now 3fa9c1d2;" in done.stdout, done.stderr
     done = job(9, 1.3, "22809")
@@ -135,8 +165,12 @@ def test_slower_code_turns_the_github_job_red():
 def test_slower_code_turns_the_jenkins_job_red(mergewise):
     def job(number, program):
         checkout(".", program)
-        subprocess.run("git init -q && git -c user.name=ci -c user.email=ci@example.com commit -q --allow-empty -m a",
-                       shell=True, check=True, env=os.environ | {"GIT_COMMITTER_DATE": f"2026-03-0{number}T00:00:00Z"})
+        subprocess.run(
+            "git init -q && git -c user.name=ci -c user.email=ci@example.com commit -q --allow-empty -m a",
+            shell=True,
+            check=True,
+            env=os.environ | {"GIT_COMMITTER_DATE": f"2026-03-0{number}T00:00:00Z"},
+        )
         return run("Jenkinsfile", BUILD_NUMBER=str(number), GIT_COMMIT=f"{COMMIT[:-1]}{number}")
 
     done = job(1, install("fast"))
@@ -155,14 +189,18 @@ def test_a_failed_launcher_turns_the_slurm_job_red(mergewise):
     assert mergewise("history check").code == 3 and not Path("reference").exists()
 
 
-@pytest.mark.parametrize(("complete", "code", "resumes"), [("true", 0, False), ("true", 3, False), ("false", 3, True),
-                                                           ("false", 2, False)])
+@pytest.mark.parametrize(
+    ("complete", "code", "resumes"), [("true", 0, False), ("true", 3, False), ("false", 3, True), ("false", 2, False)]
+)
 def test_the_next_night_with_the_same_job_id_resumes_only_what_can_be_finished(complete, code, resumes):
     script("reference/result.json", "")
     script("tools/mergewise", "touch history.html")
-    script("tools/srun", f"""[ "$4" != env ] || exit 0
+    script(
+        "tools/srun",
+        f"""[ "$4" != env ] || exit 0
         echo '{{"complete": {complete}}}' >>out/7/result.json
-        exit {code}""")
+        exit {code}""",
+    )
     for _ in range(3):
         assert run("slurm-cluster.sh", SLURM_JOB_ID="7").returncode == (3 if code else 0)
     runs = {file.parent.name: len(file.read_text().splitlines()) for file in Path("out").glob("*/result.json")}
@@ -171,12 +209,22 @@ def test_the_next_night_with_the_same_job_id_resumes_only_what_can_be_finished(c
 
 @pytest.mark.slow
 def test_a_night_outlasts_the_budget_of_its_reference_and_names_a_time_limit_that_is_too_short(mergewise):
-    Path("net.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "net", "forward_ns": 1e8, "ranks": 2,
-        "tensors": [{"name": "t", "bytes": 4, "backward_ns": 0}],
-        "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1}}))
-    Path("site.yaml").write_text("{name: site, workloads: [{profile: net.json}], strategies: [single], ranks: [1, 2], "
-                                 "iterations: {block: 5, max: 10}}")
+    Path("net.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "net",
+                "forward_ns": 1e8,
+                "ranks": 2,
+                "tensors": [{"name": "t", "bytes": 4, "backward_ns": 0}],
+                "all_reduce": {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 1},
+            }
+        )
+    )
+    Path("site.yaml").write_text(
+        "{name: site, workloads: [{profile: net.json}], strategies: [single], ranks: [1, 2], "
+        "iterations: {block: 5, max: 10}}"
+    )
     subprocess.run(["mergewise", "run", "site.yaml", "-o", "reference"], check=True, capture_output=True)
     reference = json.loads(Path("reference/result.json").read_text())
     Path("reference/result.json").write_text(json.dumps(reference | {"config": reference["config"] | {"budget": "1s"}}))
@@ -216,7 +264,9 @@ def test_a_slower_model_turns_the_github_job_red(monkeypatch):
         Path(side).mkdir()
         Path(side, "model.py").write_text(
             "import time, torch\ndef build():\n    net = torch.nn.Linear(4, 4)\n"
-            f"    net.register_forward_pre_hook(lambda *_: time.sleep({seconds}))\n    return net\n")
-    done = run("github-model.yml", MODEL="--model model:build --batch 2 --input-shape 4", BASE="1234abc",
-               GITHUB_SHA=COMMIT)
+            f"    net.register_forward_pre_hook(lambda *_: time.sleep({seconds}))\n    return net\n"
+        )
+    done = run(
+        "github-model.yml", MODEL="--model model:build --batch 2 --input-shape 4", BASE="1234abc", GITHUB_SHA=COMMIT
+    )
     assert done.returncode == 1 and "Changed layer times: forward" in done.stdout, done.stderr

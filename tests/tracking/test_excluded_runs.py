@@ -35,8 +35,10 @@ def test_launches_that_died_fail_the_new_side_and_are_counted_on_the_base_side(m
         Path("bb", file).write_text(DIED)
     done = mergewise("compare a bb --junit j.xml --html p.html")
     assert (done.code, last_line(done)) == (1, "Regression: 2 missing, 4 same. Left out: 2 runs that died.")
-    assert all("bb/x.log" in text and "no CUDA-capable" in text
-               for text in (done.out, Path("j.xml").read_text(), Path("p.html").read_text()))
+    assert all(
+        "bb/x.log" in text and "no CUDA-capable" in text
+        for text in (done.out, Path("j.xml").read_text(), Path("p.html").read_text())
+    )
     done = mergewise("compare bb a")
     assert (done.code, last_line(done)) == (0, "No regression: 4 same. Left out: 2 runs that died.")
     assert "Left out: bb/y.log" in done.out
@@ -55,7 +57,8 @@ def test_other_files_and_launches_without_a_value_are_counted_and_named(mergewis
     Path("b/late").write_text(result({"ddp": 1}, status="skipped", reason="out of time"))
     done = mergewise("compare a b --format json")
     assert json.loads(done.out)["text"] == (
-        "No regression: 1 same. Left out: 1 incomplete run, 1 file of no known kind.")
+        "No regression: 1 same. Left out: 1 incomplete run, 1 file of no known kind."
+    )
     assert {note["launch"] for note in json.loads(done.out)["left_out"]} == {"b/notes.txt", "b/late"}
 
 
@@ -80,9 +83,16 @@ def test_a_rate_that_fell_looks_slower_too(mergewise):
     assert "3.0 times as slow, and 1 more" in last_line(mergewise("compare a b"))
 
 
-@pytest.mark.parametrize(("keys", "count", "code"), [
-    ({"launches": 2}, 1, 0), ({"launches": 2}, 2, 3), ({"spread": 0.4}, 2, 3), ({"spread": 0.11}, 2, 0),
-    ({"ranks": 8}, 2, 3)])
+@pytest.mark.parametrize(
+    ("keys", "count", "code"),
+    [
+        ({"launches": 2}, 1, 0),
+        ({"launches": 2}, 2, 3),
+        ({"spread": 0.4}, 2, 3),
+        ({"spread": 0.11}, 2, 0),
+        ({"ranks": 8}, 2, 3),
+    ],
+)
 def test_most_cases_must_be_judged(mergewise, keys, count, code):
     others = dict.fromkeys(("wfbp", "single")[:count], 1)
     for directory in "ab":
@@ -93,8 +103,9 @@ def test_most_cases_must_be_judged(mergewise, keys, count, code):
     assert done.code == code and ("2 of 3 cases could not be judged" in last_line(done)) == bool(code), done.out
 
 
-@pytest.mark.parametrize("factors", [[1, 1, 4, 1, 1, 4, 1, 1], [1, 1, 1.25, 1], [1, 3, 1], [1, 1, 2, 8, 2, 8],
-                                     [3, 3, 1, 3, 1, 3, 1, 3]])
+@pytest.mark.parametrize(
+    "factors", [[1, 1, 4, 1, 1, 4, 1, 1], [1, 1, 1.25, 1], [1, 3, 1], [1, 1, 2, 8, 2, 8], [3, 3, 1, 3, 1, 3, 1, 3]]
+)
 def test_slow_hosts_are_named_however_many_they_are(mergewise, factors):
     logs("a", [1] * len(factors))
     logs("bb", factors)
@@ -115,8 +126,15 @@ def test_a_cold_launch_on_the_same_hosts_is_only_an_outlier(mergewise):
 
 @pytest.mark.parametrize(("slow", "named"), [([7, 30], False), (range(54, 60), True), (range(0, 60, 4), True)])
 def test_a_spike_is_no_slow_host_but_its_largest_sizes_are(slow, named):
-    measurements = [Measurement({"name": str(case)}, math.exp(host / 100) * (3 if host == 2 and case in slow else 1),
-                        launch=Run(str(host), hosts=(f"n{host}",))) for host in range(6) for case in range(60)]
+    measurements = [
+        Measurement(
+            {"name": str(case)},
+            math.exp(host / 100) * (3 if host == 2 and case in slow else 1),
+            launch=Run(str(host), hosts=(f"n{host}",)),
+        )
+        for host in range(6)
+        for case in range(60)
+    ]
     assert [note.hosts for note in notes_of("new", measurements, [])] == [("n2",)] * named
 
 
@@ -196,10 +214,18 @@ def test_many_changed_hosts_are_counted(mergewise):
     assert "Changed: host: 12 -> 12 hosts, of which 7 are on both sides\n" in mergewise("compare a bb").out
 
 
-@pytest.mark.parametrize(("text", "code"), [
-    ("job.sh: line 3:   412 Killed                  ./all_reduce_perf", 1), ("Killed", 1), ("Aborted (core dumped)", 1),
-    ("job.sh: line 3: ./all_reduce_perf: No such file or directory", 1), ("=>> PBS: job killed: walltime 61", 1),
-    ("job.sh: line 2: module: command not found", 0), ("Killed the old daemon before the test", 0)])
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        ("job.sh: line 3:   412 Killed                  ./all_reduce_perf", 1),
+        ("Killed", 1),
+        ("Aborted (core dumped)", 1),
+        ("job.sh: line 3: ./all_reduce_perf: No such file or directory", 1),
+        ("=>> PBS: job killed: walltime 61", 1),
+        ("job.sh: line 2: module: command not found", 0),
+        ("Killed the old daemon before the test", 0),
+    ],
+)
 def test_a_shells_last_words_are_a_death(mergewise, text, code):
     logs("a", [1] * 3)
     logs("bb", [1] * 3)

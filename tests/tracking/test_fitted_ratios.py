@@ -23,13 +23,25 @@ def run(file, ns_per_byte, fit="scaled", repeats=False, step_factor=1):
     all_reduce_ns = BYTES * (4 if waits else ns_per_byte)
     document = json.loads(result({"ddp": 1}, profile="net"))
     (case,) = document["cases"]
-    case["workload"] |= {"batch": 8, "bytes": BYTES, "forward_ns": all_reduce_ns, "backward_ns": all_reduce_ns,
-                         "requested_comm_ratio": 1, "time_scale": None if waits else ns_per_byte, "slowed_link": waits}
-    case |= {"ranks": RANKS, "plan": {"groups": [1], "group_bytes": [BYTES], "hash": "", "collective": "all_reduce"},
-             "samples_ns": [3 * all_reduce_ns * step_factor * random.Random(f"step {file}").gauss(1, 0.005)]}
-    document |= {"profiles": {"net": {"all_reduce": {"b_ns_per_byte": all_reduce_ns / BYTES}}},
-                 "calibrations": [] if repeats else [{"profile": "net"}],
-                 "setup": {"repeats": "2026-01-01"} if repeats else {}}
+    case["workload"] |= {
+        "batch": 8,
+        "bytes": BYTES,
+        "forward_ns": all_reduce_ns,
+        "backward_ns": all_reduce_ns,
+        "requested_comm_ratio": 1,
+        "time_scale": None if waits else ns_per_byte,
+        "slowed_link": waits,
+    }
+    case |= {
+        "ranks": RANKS,
+        "plan": {"groups": [1], "group_bytes": [BYTES], "hash": "", "collective": "all_reduce"},
+        "samples_ns": [3 * all_reduce_ns * step_factor * random.Random(f"step {file}").gauss(1, 0.005)],
+    }
+    document |= {
+        "profiles": {"net": {"all_reduce": {"b_ns_per_byte": all_reduce_ns / BYTES}}},
+        "calibrations": [] if repeats else [{"profile": "net"}],
+        "setup": {"repeats": "2026-01-01"} if repeats else {},
+    }
     Path(file).parent.mkdir(exist_ok=True)
     Path(file).write_text(json.dumps(document))
     return file
@@ -99,14 +111,25 @@ def job(file, steps, link=1, excess=1, fit=None, plain=False, noise=0.003):
     document = json.loads(result(steps, profile="net", ranks=RANKS))
     for case in document["cases"]:
         step = 1e8 * steps[case["strategy"]]
-        case["workload"] |= {"bytes": BYTES, "requested_comm_ratio": 1, "time_scale": 2, "forward_ns": 1e7,
-                             "slowed_link": {"factor": 30, "latency_ns": 0, "ns_per_byte": waited / BYTES}}
-        case |= {"plan": {"groups": [int(step)], "group_bytes": [BYTES], "hash": "", "collective": "all_reduce"},
-                 "predicted_ns": step, "samples_ns": [step * excess * dice.gauss(1, noise)],
-                 "collectives_ns": waited + 1e6 * link * dice.gauss(1, 0.03), "slowed_by_ns": waited}
+        case["workload"] |= {
+            "bytes": BYTES,
+            "requested_comm_ratio": 1,
+            "time_scale": 2,
+            "forward_ns": 1e7,
+            "slowed_link": {"factor": 30, "latency_ns": 0, "ns_per_byte": waited / BYTES},
+        }
+        case |= {
+            "plan": {"groups": [int(step)], "group_bytes": [BYTES], "hash": "", "collective": "all_reduce"},
+            "predicted_ns": step,
+            "samples_ns": [step * excess * dice.gauss(1, noise)],
+            "collectives_ns": waited + 1e6 * link * dice.gauss(1, 0.03),
+            "slowed_by_ns": waited,
+        }
     document["cases"] = document["cases"] + json.loads(result({"plain": dice.gauss(1, 0.003)}))["cases"] * plain
-    document |= {"profiles": {"net": {"all_reduce": {"b_ns_per_byte": 30e6 / BYTES}}},
-                 "setup": {"repeats": "2026-01-01"} if fit else {}}
+    document |= {
+        "profiles": {"net": {"all_reduce": {"b_ns_per_byte": 30e6 / BYTES}}},
+        "setup": {"repeats": "2026-01-01"} if fit else {},
+    }
     Path(file).parent.mkdir(exist_ok=True)
     Path(file).write_text(json.dumps(document))
     return file
@@ -124,8 +147,11 @@ def night(mergewise, number, steps, **options):
 USUAL = {"ddp": 1, "mine": 0.8}
 SAME = dict.fromkeys(USUAL, "same")
 CHANGES = [
-    (USUAL, {}, 0, SAME), (USUAL | {"mine": 0.88}, {}, 1, SAME | {"mine": "slower"}),
-    (USUAL, {"excess": 1.1}, 1, SAME | {"ddp": "slower"}), (USUAL, {"link": 2}, 1, dict.fromkeys(USUAL, "slower"))]
+    (USUAL, {}, 0, SAME),
+    (USUAL | {"mine": 0.88}, {}, 1, SAME | {"mine": "slower"}),
+    (USUAL, {"excess": 1.1}, 1, SAME | {"ddp": "slower"}),
+    (USUAL, {"link": 2}, 1, dict.fromkeys(USUAL, "slower")),
+]
 
 
 @pytest.mark.parametrize(("steps", "options", "code", "verdicts"), CHANGES)
@@ -146,7 +172,9 @@ def test_so_it_fails_a_comparison(mergewise, steps, options, code, verdicts):
     done = mergewise("compare base new --format json")
     assert (done.code, {name.split()[0]: verdict for name, verdict in done.verdicts.items()}) == (code, verdicts)
     assert [row["relative"]["name"] for _, row in sorted(done.cases.items())] == [
-        "step against its prediction", "step against ddp"]
+        "step against its prediction",
+        "step against ddp",
+    ]
 
 
 @pytest.mark.parametrize("fit", [None, 1], ids=["own fits", "repetitions"])
@@ -177,7 +205,9 @@ def test_the_waits_of_a_repetition_do_not_hide_half_the_bandwidth(mergewise, fit
         night(mergewise, number, USUAL, fit=1)
     assert night(mergewise, 8, USUAL, fit=fit) == (0, SAME)
     assert night(mergewise, 9, USUAL, fit=fit, link=2) == (
-        1, SAME | {f"collectives of {name}": "slower" for name in USUAL})
+        1,
+        SAME | {f"collectives of {name}": "slower" for name in USUAL},
+    )
     (shown,) = json.loads(mergewise("history show --format json", "collectives of mine").out)["cases"]
     assert shown["entries"][-1]["value"] == pytest.approx(2e6, rel=0.1)
 

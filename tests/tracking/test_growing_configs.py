@@ -18,13 +18,14 @@ EARLIER = [name(f"ddp cap_bytes={CAP} first_cap_bytes={first}") for first in (1 
 def write(file, swept, recorded):
     document = json.loads(result({"ddp": 1}, options={"cap_bytes": CAP, "first_cap_bytes": 1 << 20}, predicted_ns=1))
     (plain,) = document["cases"]
-    cases = [plain, plain | {"options": {"cap_bytes": CAP, "first_cap_bytes": CAP}, "samples_ns": [2e6]}][:1 + swept]
+    cases = [plain, plain | {"options": {"cap_bytes": CAP, "first_cap_bytes": CAP}, "samples_ns": [2e6]}][: 1 + swept]
     for case, named in zip(cases, ({}, {"cap_bytes": CAP}) if recorded else (), strict=False):
         case["named_options"] = named
-    config = {"strategies": ["ddp", {"ddp": {"cap_bytes": CAP}}][:1 + swept]}
+    config = {"strategies": ["ddp", {"ddp": {"cap_bytes": CAP}}][: 1 + swept]}
     # A result that records the identities does not depend on the order of its cases.
-    Path(file).write_text(json.dumps(document | {"cases": cases[::-1] if recorded else cases, "config": config,
-                                                 "simulated": False}))
+    Path(file).write_text(
+        json.dumps(document | {"cases": cases[::-1] if recorded else cases, "config": config, "simulated": False})
+    )
     return file
 
 
@@ -38,8 +39,10 @@ def test_a_sweep_through_the_default_keeps_the_plain_case(mergewise, recorded):
 
 def test_a_history_with_the_earlier_names_continues(mergewise):
     series = [Series(own, "ns", (("network", "real"), ("ranks", "4"))) for own in EARLIER]
-    additions = [Addition(f"n{night}", f"2026-01-0{night + 1}", {}, {0: 1e6 + night, 1: 2e6 + night}, naming=2)
-                 for night in range(8)]
+    additions = [
+        Addition(f"n{night}", f"2026-01-0{night + 1}", {}, {0: 1e6 + night, 1: 2e6 + night}, naming=2)
+        for night in range(8)
+    ]
     with store.changing(Path("mergewise-history.db")) as db:
         store.save(db, History(series, additions, []))
     mergewise("history baseline --latest")

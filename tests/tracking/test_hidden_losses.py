@@ -18,18 +18,27 @@ MISSED = "twice as slow could have been missed"
 
 
 def export(file, times):
-    Path(file).write_text(json.dumps({"results": [{"command": "tool", "times": times},
-                                                  {"command": "other", "times": STEADY}]}))
+    Path(file).write_text(
+        json.dumps({"results": [{"command": "tool", "times": times}, {"command": "other", "times": STEADY}]})
+    )
 
 
 def scaled(factor):
     return [factor * time for time in STEADY]
 
 
-@pytest.mark.parametrize(("old", "new", "verdict", "missed"), [
-    (ZEROS, scaled(0.5), "slower", False), ([0] * 10, scaled(0.5), "slower", False),
-    ([0, *scaled(4e-4)[1:]], scaled(6e-4), "slower", False), (scaled(0.01), [0, *scaled(0.02)[1:]], "slower", False),
-    (ZEROS, scaled(4e-4), "same", True), (scaled(2e-4), ZEROS, "same", True), (scaled(0.5), ZEROS, "faster", False)])
+@pytest.mark.parametrize(
+    ("old", "new", "verdict", "missed"),
+    [
+        (ZEROS, scaled(0.5), "slower", False),
+        ([0] * 10, scaled(0.5), "slower", False),
+        ([0, *scaled(4e-4)[1:]], scaled(6e-4), "slower", False),
+        (scaled(0.01), [0, *scaled(0.02)[1:]], "slower", False),
+        (ZEROS, scaled(4e-4), "same", True),
+        (scaled(2e-4), ZEROS, "same", True),
+        (scaled(0.5), ZEROS, "faster", False),
+    ],
+)
 def test_hyperfines_times_of_zero_hide_no_loss_and_invent_none(mergewise, old, new, verdict, missed):
     export("a", old)
     export("b", new)
@@ -60,16 +69,25 @@ def tables(*factors):
     return lambda noise: "".join(log(factor * noise, named=False) for factor in factors)
 
 
-@pytest.mark.parametrize(("old", "new", "slower"), [
-    ((1, 3), (1, 4.2), {"table 2"}), ((1, 1.001), (1, 1.4), {"table 2"}), ((1, 1.4, 2), (1.3, 1.4, 2), {"table 1"}),
-    ((1, 1.002), (1.3, 1.303), {""})])
+@pytest.mark.parametrize(
+    ("old", "new", "slower"),
+    [
+        ((1, 3), (1, 4.2), {"table 2"}),
+        ((1, 1.001), (1, 1.4), {"table 2"}),
+        ((1, 1.4, 2), (1.3, 1.4, 2), {"table 1"}),
+        ((1, 1.002), (1.3, 1.303), {""}),
+    ],
+)
 def test_tables_that_differ_by_position_are_cases_of_their_own(mergewise, old, new, slower):
     side("a", tables(*old))
     side("b", tables(*new))
     done = mergewise("compare a b --format json")
     assert done.code == 1 and "missing" not in done.verdicts.values()
-    assert {case[case.find("table"):][:7] * ("table" in case) for case, verdict in done.verdicts.items()
-            if verdict == "slower"} == slower
+    assert {
+        case[case.find("table") :][:7] * ("table" in case)
+        for case, verdict in done.verdicts.items()
+        if verdict == "slower"
+    } == slower
 
 
 def test_ab_tells_tables_apart_across_its_runs(mergewise):
@@ -77,8 +95,9 @@ def test_ab_tells_tables_apart_across_its_runs(mergewise):
         side(directory, tables(*factors), launches=12)
     command = "cat {0}/$(cat {0}.count 2>/dev/null | wc -l); echo >> {0}.count"
     done = mergewise("ab --format json --base", command.format("a"), "--new", command.format("b"))
-    assert done.code == 1 and all((row["verdict"] == "slower") == ("table 1" in case)
-                                  for case, row in done.cases.items())
+    assert done.code == 1 and all(
+        (row["verdict"] == "slower") == ("table 1" in case) for case, row in done.cases.items()
+    )
 
 
 def test_a_history_gains_series_for_tables_and_keeps_its_pooled_ones(mergewise):
@@ -94,21 +113,41 @@ def share_split(effect, files=5, tries=200):
     random = np.random.default_rng(1)
     logs = random.normal(0, 0.05, (tries, files, 2, 1)) + random.normal(0, 0.02, (tries, files, 2, 6))
     logs[:, :, 1] += math.log(effect)
-    return np.mean([bool(repeated_tables.tests_to_split([
-        Measurement({"name": str(case)}, math.exp(value), launch=Run(str(file)), table=TablePlace("a", table + 1))
-        for (file, table, case), value in np.ndenumerate(one)])) for one in logs])
+    return np.mean(
+        [
+            bool(
+                repeated_tables.tests_to_split(
+                    [
+                        Measurement(
+                            {"name": str(case)},
+                            math.exp(value),
+                            launch=Run(str(file)),
+                            table=TablePlace("a", table + 1),
+                        )
+                        for (file, table, case), value in np.ndenumerate(one)
+                    ]
+                )
+            )
+            for one in logs
+        ]
+    )
 
 
 def test_noise_rarely_splits_tables_and_a_difference_does():
     assert share_split(1) <= 0.04 and share_split(1.4) >= 0.97
 
 
-@pytest.mark.parametrize(("spread", "options", "missed"), [
-    (0.01, "", False), (0.1, "", False), (0.6, "", True), (0.01, "--threshold 150%", True)])
+@pytest.mark.parametrize(
+    ("spread", "options", "missed"),
+    [(0.01, "", False), (0.1, "", False), (0.6, "", True), (0.01, "--threshold 150%", True)],
+)
 def test_no_regression_says_if_twice_the_time_could_have_been_missed(mergewise, spread, options, missed):
     for directory, factor in (("a", 1), ("b", 1), ("twice", 2)):
-        side(directory, lambda noise, factor=factor: result({"ddp": factor * noise, "wfbp": 1 + noise / 1e3}),
-             spread=spread)
+        side(
+            directory,
+            lambda noise, factor=factor: result({"ddp": factor * noise, "wfbp": 1 + noise / 1e3}),
+            spread=spread,
+        )
     done = mergewise(f"compare a b {options}")
     assert done.code == 0 and (MISSED in done.out.splitlines()[-1]) == missed
     assert (name("ddp") in json.loads(mergewise(f"compare a b --format json {options}").out)["low_power"]) == missed

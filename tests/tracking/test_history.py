@@ -33,15 +33,24 @@ def add(mergewise):
     return nights
 
 
-@pytest.mark.parametrize(("factors", "verdict", "said"), [
-    ([1] * 8, "same", ""), ([1] * 6 + [2], "unclear", "7 of the 8"), ([1] * 10 + [1.2], "slower", "step at n10"),
-    ([1] * 10 + [1.1] * 20, "slower", "step at n10"), ([1] + [1.2] * 9, "slower", "step at n1:"),
-    ([1] * 10 + [0.7] * 3, "faster", "step at n10"), ([1] * 9 + [1.5] + [1] * 2, "same", ""),
-    ([1] * 10 + [1.3] * 4 + [1], "same", ""), ([1] * 5 + [1.3] + [1] * 5 + [1.2], "unclear", "the next one"),
-    ([1] * 8 + [0.7] * 8 + [0.9] * 3, "slower", "lost again at n16"),
-    ([1] * 10 + [1.02**week for week in range(1, 11)], "slower", "drift that began near n10"),
-    ([1.02**week for week in range(10)], "slower", "drift"),
-    ([1.003**night for night in range(40)], "slower", "drift")])
+@pytest.mark.parametrize(
+    ("factors", "verdict", "said"),
+    [
+        ([1] * 8, "same", ""),
+        ([1] * 6 + [2], "unclear", "7 of the 8"),
+        ([1] * 10 + [1.2], "slower", "step at n10"),
+        ([1] * 10 + [1.1] * 20, "slower", "step at n10"),
+        ([1] + [1.2] * 9, "slower", "step at n1:"),
+        ([1] * 10 + [0.7] * 3, "faster", "step at n10"),
+        ([1] * 9 + [1.5] + [1] * 2, "same", ""),
+        ([1] * 10 + [1.3] * 4 + [1], "same", ""),
+        ([1] * 5 + [1.3] + [1] * 5 + [1.2], "unclear", "the next one"),
+        ([1] * 8 + [0.7] * 8 + [0.9] * 3, "slower", "lost again at n16"),
+        ([1] * 10 + [1.02**week for week in range(1, 11)], "slower", "drift that began near n10"),
+        ([1.02**week for week in range(10)], "slower", "drift"),
+        ([1.003**night for night in range(40)], "slower", "drift"),
+    ],
+)
 def test_steps_and_drift_are_found_with_their_label(mergewise, add, factors, verdict, said):
     add(factors)
     done = mergewise(CHECK)
@@ -60,14 +69,29 @@ def test_a_step_names_the_software_and_only_the_baseline_accepts_it(mergewise, a
     assert "baseline; NCCL" in mergewise("history show DDP").out.splitlines()[-1]
 
 
-@pytest.mark.parametrize("address", [
-    "https://example.com/a/b", "https://example.com/a/b/", "git@example.com:a/b.git", "ssh://git@example.com:22/a/b",
-    "https://ci:secret@example.com/a/b.git", "https://example.com/a/b/commit/{commit}"])
+@pytest.mark.parametrize(
+    "address",
+    [
+        "https://example.com/a/b",
+        "https://example.com/a/b/",
+        "git@example.com:a/b.git",
+        "ssh://git@example.com:22/a/b",
+        "https://ci:secret@example.com/a/b.git",
+        "https://example.com/a/b/commit/{commit}",
+    ],
+)
 def test_labels_link_to_their_commits(address):
-    commits = {"3fa9c1d2": "3fa9c1d2", "12345678": "12345678", "v1.2": "v1.2",
-               "v1.2-4-g3fa9c1d": "3fa9c1d", "2026-03-01-1234567": "", "nightly": ""}
+    commits = {
+        "3fa9c1d2": "3fa9c1d2",
+        "12345678": "12345678",
+        "v1.2": "v1.2",
+        "v1.2-4-g3fa9c1d": "3fa9c1d",
+        "2026-03-01-1234567": "",
+        "nightly": "",
+    }
     assert links.links_of(list(commits), links.repository(address)) == [
-        commit and f"https://example.com/a/b/commit/{commit}" for commit in commits.values()]
+        commit and f"https://example.com/a/b/commit/{commit}" for commit in commits.values()
+    ]
 
 
 def test_a_repository_that_is_no_web_address_is_rejected(mergewise, capsys):

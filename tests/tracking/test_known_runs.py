@@ -27,8 +27,10 @@ def add(mergewise, options, *files):
 def counts(mergewise):
     """Returns the number of entries, and that of each case's values."""
     cases = json.loads(mergewise("history show net --format json").out)["cases"]
-    return (len(json.loads(mergewise("history list --format json").out)["entries"]),
-            *(sum(bool(entry["value"]) for entry in case["entries"]) for case in cases))
+    return (
+        len(json.loads(mergewise("history list --format json").out)["entries"]),
+        *(sum(bool(entry["value"]) for entry in case["entries"]) for case in cases),
+    )
 
 
 @pytest.fixture(params=["--label n{}", "--label nightly --date 2026-03-{:02}"], ids=["labels", "dates"])
@@ -127,12 +129,26 @@ def test_a_copy_with_other_samples_is_another_run(mergewise, at):
 
 @pytest.mark.slow
 def test_a_directory_of_launches_counts_each_launch_once(mergewise):
-    Path("net.yaml").write_text(json.dumps({"schema": "mergewise/model/1", "name": "net", "batch": 2, "forward_ms": 1,
-                                            "tensors": [{"name": "t", "bytes": 400, "backward_ms": 1}]}))
-    Path("site.yaml").write_text("name: site\nworkloads: [{file: net.yaml}]\nstrategies: [ddp]\nranks: [1]\n"
-                                 "iterations: {block: 1, max: 2}\n")
-    subprocess.run(["mergewise", "run", "site.yaml", "--launches", "3", "-o", "out"], check=True, timeout=300,
-                   env=os.environ | {"MERGEWISE_REPORT": "on"})
+    Path("net.yaml").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": "net",
+                "batch": 2,
+                "forward_ms": 1,
+                "tensors": [{"name": "t", "bytes": 400, "backward_ms": 1}],
+            }
+        )
+    )
+    Path("site.yaml").write_text(
+        "name: site\nworkloads: [{file: net.yaml}]\nstrategies: [ddp]\nranks: [1]\niterations: {block: 1, max: 2}\n"
+    )
+    subprocess.run(
+        ["mergewise", "run", "site.yaml", "--launches", "3", "-o", "out"],
+        check=True,
+        timeout=300,
+        env=os.environ | {"MERGEWISE_REPORT": "on"},
+    )
     done = mergewise("compare out out --format json")
     (case,) = done.cases.values()
     assert (len(case["base_launches"]), json.loads(done.out)["left_out"]) == (3, [])

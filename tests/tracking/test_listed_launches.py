@@ -12,17 +12,25 @@ from samples import ROOT
 
 def launch(number, second, run_id=None, config=None):
     Path(f"out/launch-{number}").mkdir(parents=True, exist_ok=True)
-    Path(f"out/launch-{number}/result.json").write_text(json.dumps({
-        "started": f"2026-01-01T00:00:{second:02}Z", "run_id": run_id or f"r{number}",
-        "config": config or {"accumulation": 1}, "cases": [{"summary": {"median_ns": 100 + second}}]}))
+    Path(f"out/launch-{number}/result.json").write_text(
+        json.dumps(
+            {
+                "started": f"2026-01-01T00:00:{second:02}Z",
+                "run_id": run_id or f"r{number}",
+                "config": config or {"accumulation": 1},
+                "cases": [{"summary": {"median_ns": 100 + second}}],
+            }
+        )
+    )
 
 
 def taken():
     return [int(file.parent.name[-1]) for file in files_of(Path("out"), []) if file.name == "result.json"]
 
 
-@pytest.mark.parametrize("keys", [{"run_ids": ["r1", "r2", "r3"]}, {"cases": [{"medians_ns": [130, 110, 120]}]}],
-                         ids=["ids", "medians"])
+@pytest.mark.parametrize(
+    "keys", [{"run_ids": ["r1", "r2", "r3"]}, {"cases": [{"medians_ns": [130, 110, 120]}]}], ids=["ids", "medians"]
+)
 def test_listed_launches_count_in_any_order(tmp_path, monkeypatch, keys):
     monkeypatch.chdir(tmp_path)
     for number, second in enumerate([30, 10, 20, 5, 40], 1):
@@ -43,8 +51,9 @@ def test_the_keys_that_make_another_benchmark_are_those_of_rank(tmp_path, monkey
     keys = json.loads((ROOT / "docs/schema/config.schema.json").read_text())["properties"]
     assert "iterations" in allowed
     launch(1, 10)
-    Path("out/launches.json").write_text(json.dumps({"launches": 1, "results": ["launch-1/result.json"],
-                                                     "run_ids": ["r1"]}))
+    Path("out/launches.json").write_text(
+        json.dumps({"launches": 1, "results": ["launch-1/result.json"], "run_ids": ["r1"]})
+    )
     for key in keys:
         launch(2, 20, config={"accumulation": 1, key: {"mode": 2}})
         assert taken() == ([1, 2] if key in (*allowed, "budget", "deadline", "description") else [1]), key

@@ -11,8 +11,12 @@ from mergewise_track.readers import content, log_lines
 from mergewise_track.readers.files import read_side
 from samples import google, hyperfine, nccl_json, nccl_table, result
 
-FILLERS = {"nccl": "n01:7:7 [0] NCCL INFO AllReduce: " + "é " * 200 + "\n", "one line": "." * 400,
-           "progress": "." * 400 + "\r", "json lines": '{"loss": "' + "." * 400 + '"}\n'}
+FILLERS = {
+    "nccl": "n01:7:7 [0] NCCL INFO AllReduce: " + "é " * 200 + "\n",
+    "one line": "." * 400,
+    "progress": "." * 400 + "\r",
+    "json lines": '{"loss": "' + "." * 400 + '"}\n',
+}
 
 
 def values(text, encoding="utf-8"):

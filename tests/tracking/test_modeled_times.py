@@ -66,9 +66,17 @@ def at_ratio(ratio=1, scale=1, **changes):
     return result
 
 
-@pytest.mark.parametrize(("changes", "factor", "verdict"), [
-    ({"scale": 1.02}, 1, "same"), ({"scale": 1.02}, 1.3, "slower"), ({"scale": 1.04}, 1, "not comparable"),
-    ({"scale": 0.9}, 1, "not comparable"), ({"batch": 999}, 1, "not comparable"), ({"ratio": 2}, 1, "missing")])
+@pytest.mark.parametrize(
+    ("changes", "factor", "verdict"),
+    [
+        ({"scale": 1.02}, 1, "same"),
+        ({"scale": 1.02}, 1.3, "slower"),
+        ({"scale": 1.04}, 1, "not comparable"),
+        ({"scale": 0.9}, 1, "not comparable"),
+        ({"batch": 999}, 1, "not comparable"),
+        ({"ratio": 2}, 1, "missing"),
+    ],
+)
 def test_a_ratio_is_compared_only_at_its_batch_and_times(mergewise, changes, factor, verdict):
     runs("old", at_ratio(), 4), runs("new", at_ratio(**changes), 4, factor)
     assert set(mergewise("compare old new --json").verdicts.values()) == {verdict}

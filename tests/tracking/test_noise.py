@@ -21,10 +21,16 @@ def histories(*periods):
     return (spreads * np.random.default_rng(seed).standard_normal((8, len(spreads))) for seed in range(20))
 
 
-@pytest.mark.parametrize(("periods", "baseline", "step"), [
-    (((300, 0.12), (85, 0.01)), 325, 360), (((300, 0.12), (30, 0.01)), 100, 325),
-    (((400, 0.01),), 5, 20), (((200, 0.01), (60, 0.12)), 5, 20)],
-    ids=["quieter", "noisy baseline", "old regression", "old regression and new noise"])
+@pytest.mark.parametrize(
+    ("periods", "baseline", "step"),
+    [
+        (((300, 0.12), (85, 0.01)), 325, 360),
+        (((300, 0.12), (30, 0.01)), 100, 325),
+        (((400, 0.01),), 5, 20),
+        (((200, 0.01), (60, 0.12)), 5, 20),
+    ],
+    ids=["quieter", "noisy baseline", "old regression", "old regression and new noise"],
+)
 def test_a_regression_is_red_whatever_the_noise_was_at_other_times(periods, baseline, step):
     for logs in histories(*periods):
         logs[0, step:] += math.log(1.18)
@@ -59,8 +65,10 @@ def test_the_rates_on_real_histories():
         assert np.mean([alarm for logs in both for alarm in real_histories.quiet_alarms(logs, with_past)]) <= 0.003
 
 
-@pytest.mark.parametrize(("spread", "factor", "code"), [
-    (0.04, 1, 0), pytest.param(0.04, 1.5, 1, marks=pytest.mark.slow), pytest.param(0.4, 1, 3, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("spread", "factor", "code"),
+    [(0.04, 1, 0), pytest.param(0.04, 1.5, 1, marks=pytest.mark.slow), pytest.param(0.4, 1, 3, marks=pytest.mark.slow)],
+)
 @pytest.mark.parametrize("command", ["compare", "ab", "history"])
 def test_all_formats_give_one_exit_code(mergewise, monkeypatch, command, spread, factor, code):
     monkeypatch.setattr(signal, "signal", lambda *_: None)  # The handlers of `ab` would outlive the test.
@@ -74,9 +82,13 @@ def test_all_formats_give_one_exit_code(mergewise, monkeypatch, command, spread,
     if command == "history":
         for action in ("baseline a3", "list", "show v"):
             assert json.loads(mergewise(f"history {action} --json").out)
-    valid = {"format=table": str.strip, "json": lambda text: len(json.loads(text)["cases"]) == 5,
-             "html": lambda text: "</html>" in text, "markdown": lambda text: "|" in text,
-             "junit": lambda text: ElementTree.fromstring(text).findall(".//testcase")}
+    valid = {
+        "format=table": str.strip,
+        "json": lambda text: len(json.loads(text)["cases"]) == 5,
+        "html": lambda text: "</html>" in text,
+        "markdown": lambda text: "|" in text,
+        "junit": lambda text: ElementTree.fromstring(text).findall(".//testcase"),
+    }
     for form, is_valid in valid.items():
         base, new = (f"echo >>{side}.{form}; cat {side}/$(wc -l <{side}.{form})" for side in "ab")
         words = {"compare": ["a", "b"], "ab": ["--base", base, "--new", new, "--out", form], "history": ["check"]}

@@ -40,7 +40,10 @@ def test_new_results_continue_every_series(mergewise, old):
     for label in ("commit16", "commit17"):
         verdicts = mergewise(CHECK).verdicts
         assert {case: verdict for case, verdict in verdicts.items() if verdict != "same"} == {
-            "BM_Sum": "slower", "BM_Encode": "unclear", "BM_Encode (2)": "unclear"}
+            "BM_Sum": "slower",
+            "BM_Encode": "unclear",
+            "BM_Encode (2)": "unclear",
+        }
         assert len(verdicts) == count + 2
         assert add(mergewise, label).out.count("\n") == 1
     assert "Added 0 of 15" in mergewise("history import", OLD / "export.json").out
@@ -60,8 +63,10 @@ def test_an_old_history_that_is_imported_later_joins_at_the_next_addition(mergew
 
 
 @pytest.mark.parametrize("name", ["history.db", "export.json"])
-@pytest.mark.parametrize(("release", "result"), [("900433b", "modeled.json"), ("b025aeb5", "result.json"),
-                                                 ("ea9cab31", "launch-1/result.json")])
+@pytest.mark.parametrize(
+    ("release", "result"),
+    [("900433b", "modeled.json"), ("b025aeb5", "result.json"), ("ea9cab31", "launch-1/result.json")],
+)
 def test_a_history_of_a_later_release_opens_whole_and_goes_on(mergewise, name, release, result):
     stored, results = (ROOT / "tests/golden" / kind / release for kind in ("old_histories", "old_results"))
     assert "Added 2 of 2" in mergewise("history import", stored / name).out

@@ -36,7 +36,8 @@ def test_a_worse_plan_fails_without_another_ddp_to_compare_with(strategies):
     old = Site("scaled layers, slowed link", strategies=strategies)
     for outcome in both(old, replace(old, plan=1.3)):
         assert [(row.name.split()[0], row.judged_by) for row in outcome.rows if row.fails] == [
-            (strategies[-1], "predicted step against optimal")]
+            (strategies[-1], "predicted step against optimal")
+        ]
 
 
 @pytest.mark.parametrize(("job", "factor"), [("fitted batch", 4), ("fitted batch, slowed link", 17)])
@@ -63,9 +64,13 @@ def test_a_batch_that_the_baseline_had_on_some_nights_is_no_loss():
     assert checked(history).exit_code == 0
 
 
-@pytest.mark.parametrize(("job", "loss", "lacking"), [
-    ("fitted batch", "compute", {"sample_ns": 0}),
-    ("scaled layers, slowed link", "plan", {"against_optimal": 0, "relative": {}, "predicted": {}})])
+@pytest.mark.parametrize(
+    ("job", "loss", "lacking"),
+    [
+        ("fitted batch", "compute", {"sample_ns": 0}),
+        ("scaled layers, slowed link", "plan", {"against_optimal": 0, "relative": {}, "predicted": {}}),
+    ],
+)
 def test_a_loss_on_the_night_of_an_upgrade_fails(job, loss, lacking):
     history = history_of([Site(job)] * 10 + [Site(job, **{loss: 1.3})] * 9, random.Random(1))
     for addition in history.additions[:10]:

@@ -13,29 +13,74 @@ from mergewise_report.facts import facts_of
 from needs import BUILD
 
 # These name the run or choose its cases, so a difference shows as a case that is new or missing.
-IRRELEVANT = {"config.compressors", "config.grad_dtype", "config.name", "config.ranks", "config.strategies",
-              "config.workloads"}
+IRRELEVANT = {
+    "config.compressors",
+    "config.grad_dtype",
+    "config.name",
+    "config.ranks",
+    "config.strategies",
+    "config.workloads",
+}
 # A run on CPUs lacks these.
-OF_GPUS = {"nccl_network": "IB", "variables": {"NCCL_ALGO": "Ring"}, "interfaces": {"NCCL_SOCKET_IFNAME": "ib0"},
-           "config.nccl": {"max_ctas": 4}, **{f"version.{name}": "1" for name in ("nccl", "cublas", "cudnn", "driver")}}
+OF_GPUS = {
+    "nccl_network": "IB",
+    "variables": {"NCCL_ALGO": "Ring"},
+    "interfaces": {"NCCL_SOCKET_IFNAME": "ib0"},
+    "config.nccl": {"max_ctas": 4},
+    **{f"version.{name}": "1" for name in ("nccl", "cublas", "cudnn", "driver")},
+}
 
 
 @pytest.fixture(scope="module")
 def stored(tmp_path_factory):
     directory = tmp_path_factory.mktemp("run")
-    (directory / "net.json").write_text(json.dumps({
-        "schema": "mergewise/profile/1", "name": "net", "ranks": 2, "forward_ns": 1e6,
-        "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1e5}],
-        "all_reduce": {"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 1}}))
+    (directory / "net.json").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/profile/1",
+                "name": "net",
+                "ranks": 2,
+                "forward_ns": 1e6,
+                "tensors": [{"name": "t", "bytes": 400, "backward_ns": 1e5}],
+                "all_reduce": {"model": "linear", "a_ns": 1e5, "b_ns_per_byte": 1},
+            }
+        )
+    )
     (directory / "plan.json").write_text('{"groups": [1]}')
     (directory / "rule.py").write_text("print(dict(groups=[1]))")
-    (directory / "c.yaml").write_text(json.dumps({
-        "name": "c", "workloads": [{"profile": "net.json"}], "ranks": [2], "iterations": {"block": 2, "max": 2},
-        "link": {"a_us": 50, "gbps": 1}, "strategies": [
-            "ddp", {"ddp": {"cap_bytes": "1MiB"}}, {"ddp": {"cap_bytes": "10MiB"}}, {"ddp": {"caps": "0.3"}},
-            {"plan": {"file": "plan.json"}}]}))
-    subprocess.run([BUILD / "bin/mergewise", "run", "c.yaml", "--strategy-command", f"mine={sys.executable} rule.py",
-                    "--no-report", "-o", "."], cwd=directory, check=True, capture_output=True)
+    (directory / "c.yaml").write_text(
+        json.dumps(
+            {
+                "name": "c",
+                "workloads": [{"profile": "net.json"}],
+                "ranks": [2],
+                "iterations": {"block": 2, "max": 2},
+                "link": {"a_us": 50, "gbps": 1},
+                "strategies": [
+                    "ddp",
+                    {"ddp": {"cap_bytes": "1MiB"}},
+                    {"ddp": {"cap_bytes": "10MiB"}},
+                    {"ddp": {"caps": "0.3"}},
+                    {"plan": {"file": "plan.json"}},
+                ],
+            }
+        )
+    )
+    subprocess.run(
+        [
+            BUILD / "bin/mergewise",
+            "run",
+            "c.yaml",
+            "--strategy-command",
+            f"mine={sys.executable} rule.py",
+            "--no-report",
+            "-o",
+            ".",
+        ],
+        cwd=directory,
+        check=True,
+        capture_output=True,
+    )
     result = json.loads((directory / "result.json").read_text())
     result["facts"] |= OF_GPUS
     return result
@@ -63,8 +108,12 @@ def listed_by(command, mergewise, old, new):
 
 @pytest.mark.parametrize("command", ["compare", pytest.param("history", marks=pytest.mark.slow), "report"])
 def test_each_fact_is_named_unless_it_is_irrelevant(mergewise, stored, command):
-    unnamed = {name for name, value in stored["facts"].items() for edit in edits({name: value}) if "EDITED" not in str(
-        listed_by(command, mergewise, stored, stored | {"facts": stored["facts"] | edit}))}
+    unnamed = {
+        name
+        for name, value in stored["facts"].items()
+        for edit in edits({name: value})
+        if "EDITED" not in str(listed_by(command, mergewise, stored, stored | {"facts": stored["facts"] | edit}))
+    }
     assert unnamed == IRRELEVANT
 
 

@@ -27,8 +27,9 @@ def without_fields(addition):
 
 
 def reworded(addition):
-    addition["values"] = {key: "other words" if isinstance(value, str) else value
-                          for key, value in addition["values"].items()}
+    addition["values"] = {
+        key: "other words" if isinstance(value, str) else value for key, value in addition["values"].items()
+    }
 
 
 def add(mergewise, label, text):

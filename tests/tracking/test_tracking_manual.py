@@ -18,8 +18,9 @@ REST = PAGE.replace(NIGHTLY, "")
 
 def shell(command):
     variables = {"COMMIT": COMMIT, "URL": "https://example.com/a/b"}
-    return subprocess.run(["sh", "-c", command], capture_output=True, text=True, timeout=600, check=False,
-                          env=os.environ | variables)
+    return subprocess.run(
+        ["sh", "-c", command], capture_output=True, text=True, timeout=600, check=False, env=os.environ | variables
+    )
 
 
 def test_the_page_links_to_the_recipe_and_has_no_script_that_no_test_runs():
@@ -48,6 +49,8 @@ def test_the_history_commands_in_its_sentences_run(mergewise):
     commands = re.findall(r"`(?:history )?((?:add|baseline|show|check) [^`]+)`", REST)
     assert len(commands) >= 5
     for command in sorted(commands, key=lambda text: text.startswith("add")):
-        words = [word.strip("'").replace("LABEL", "v1").replace("CASE", name("ddp"))
-                 for word in re.findall(r"'.*?'|\S+", command)]
+        words = [
+            word.strip("'").replace("LABEL", "v1").replace("CASE", name("ddp"))
+            for word in re.findall(r"'.*?'|\S+", command)
+        ]
         assert mergewise("history", *words).code == 0, command

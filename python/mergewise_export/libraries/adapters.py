@@ -16,8 +16,19 @@ from mergewise_export.libraries.job import Job
 from mergewise_export.libraries.mistyped import defaults_of, naming_mistyped_keys
 
 # These keys only choose initial values, which needs the weights or a tokenizer, or they name a module to import.
-_IGNORED = ("init_lora_weights", "loftq_config", "eva_config", "corda_config", "lora_ga_config", "prompt_tuning_init",
-            "tokenizer_kwargs", "megatron_config", "megatron_core", "auto_mapping", "base_model_name_or_path")
+_IGNORED = (
+    "init_lora_weights",
+    "loftq_config",
+    "eva_config",
+    "corda_config",
+    "lora_ga_config",
+    "prompt_tuning_init",
+    "tokenizer_kwargs",
+    "megatron_config",
+    "megatron_core",
+    "auto_mapping",
+    "base_model_name_or_path",
+)
 _HEADS = ("lm_head", "cls", "classifier", "score", "qa_outputs", "head", "heads", "fc")
 
 
@@ -27,8 +38,9 @@ def with_adapters(job: Job, rank: int | None, saved: dict[str, Any] | None) -> J
     kind = settings["peft_type"] = str(settings.get("peft_type", "LORA")).upper()
     settings["inference_mode"] = False  # peft saves every config with True, which would freeze the adapters too.
     if kind not in peft.PEFT_TYPE_TO_CONFIG_MAPPING:
-        raise UsageError(f"adapter_config.json: peft {peft.__version__} has no `peft_type` '{kind}': "
-                         "correct it, or upgrade peft")
+        raise UsageError(
+            f"adapter_config.json: peft {peft.__version__} has no `peft_type` '{kind}': correct it, or upgrade peft"
+        )
 
     def build() -> Any:
         model = job.build()
@@ -46,8 +58,9 @@ def with_adapters(job: Job, rank: int | None, saved: dict[str, Any] | None) -> J
     # These keys let an adapter train other weights than its two matrices, or reuse the blocks.
     extras = ("use_dora", "modules_to_save", "trainable_token_indices", "target_parameters", "layer_replication")
     is_plain_lora = rank or (kind == "LORA" and not any(map(settings.get, extras)))
-    return replace(job, build=build, assumptions=[*job.assumptions, note],
-                   architecture=job.architecture if is_plain_lora else None)
+    return replace(
+        job, build=build, assumptions=[*job.assumptions, note], architecture=job.architecture if is_plain_lora else None
+    )
 
 
 def _all_linear(model: Any, rank: int) -> Any:
@@ -61,8 +74,10 @@ def _all_linear(model: Any, rank: int) -> Any:
     kinds = (torch.nn.Linear, Conv1D, torch.nn.MultiheadAttention)
     names = [name for name, module in model.named_modules() if isinstance(module, kinds) and module not in left_out]
     if not names:
-        raise UsageError(f"--lora: {type(model).__name__} has no linear layer but its head: leave the flag out, or "
-                         "name other `target_modules` in an adapter_config.json")
+        raise UsageError(
+            f"--lora: {type(model).__name__} has no linear layer but its head: leave the flag out, or "
+            "name other `target_modules` in an adapter_config.json"
+        )
     if attentions:
         return peft.LoraConfig(r=rank, target_modules=names)
     excluded = "|".join(re.escape(name) for name, module in model.named_modules() if module in left_out)

@@ -7,8 +7,12 @@ from typing import Any
 
 
 def _sizes(layers: int, hidden: int, heads: int, intermediate: int) -> dict[str, int]:
-    return {"num_hidden_layers": layers, "hidden_size": hidden, "num_attention_heads": heads,
-            "intermediate_size": intermediate}
+    return {
+        "num_hidden_layers": layers,
+        "hidden_size": hidden,
+        "num_attention_heads": heads,
+        "intermediate_size": intermediate,
+    }
 
 
 _BERT = {"architectures": ["BertForPreTraining"]}

@@ -22,8 +22,16 @@ _VIDEO_FRAMES = 17  # Causal autoencoders take one frame and a multiple of their
 _CLIP_TOKENS = 77
 _CLIP_PATCHES = 257
 _T5_TOKENS = 512
-_TEXT_WIDTHS = ("encoder_hid_dim", "caption_channels", "joint_attention_dim", "text_embed_dim", "text_dim",
-                "cap_feat_dim", "context_in_dim", "cross_attention_dim")
+_TEXT_WIDTHS = (
+    "encoder_hid_dim",
+    "caption_channels",
+    "joint_attention_dim",
+    "text_embed_dim",
+    "text_dim",
+    "cap_feat_dim",
+    "context_in_dim",
+    "cross_attention_dim",
+)
 
 
 def default_inputs(model: Any, sizes: Sizes) -> Inputs:
@@ -79,8 +87,9 @@ class _Signature:
         if setting(config, "sample_height"):
             own = config.sample_height, config.sample_width
         scale = 1 if channels <= 3 else _PIXELS_PER_LATENT
-        height, width = self.size = pair([max(side // scale, 1) for side in sample.image(
-            [side * scale for side in pair(own)])])
+        height, width = self.size = pair(
+            [max(side // scale, 1) for side in sample.image([side * scale for side in pair(own)])]
+        )
         if self.taken("img_ids", "img_shapes"):
             # The pipeline packs 2 x 2 latents into a token.
             self.shape = (height // 2) * (width // 2), channels
@@ -150,4 +159,5 @@ class _Signature:
             widths = {"resolution": 2, "aspect_ratio": 1}
         if widths:
             sample.makers["added_cond_kwargs"] = lambda batch: {
-                name: torch.randn(batch, width) for name, width in widths.items()}
+                name: torch.randn(batch, width) for name, width in widths.items()
+            }

@@ -21,8 +21,10 @@ def job_of(config: dict[str, Any], sizes: Sizes) -> Job:
     name = str(config["_class_name"])
     model_class: Any = getattr(diffusers, name, None)
     if not (isinstance(model_class, type) and torch.nn.Module in model_class.mro()):
-        raise UsageError(f"Diffusers {diffusers.__version__} has no model '{name}': name the config of a pipeline's "
-                         f"unet or transformer, upgrade Diffusers, or {OWN_CODE}")
+        raise UsageError(
+            f"Diffusers {diffusers.__version__} has no model '{name}': name the config of a pipeline's "
+            f"unet or transformer, upgrade Diffusers, or {OWN_CODE}"
+        )
 
     def build() -> Any:
         with naming_mistyped_keys(f"the config of {name}", config, defaults_of(model_class)):

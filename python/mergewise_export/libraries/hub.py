@@ -41,8 +41,9 @@ def fetch(name: str) -> Path:
             raise UsageError(_explained(name, error)) from error
     for path in filter(None, found):
         return Path(path).absolute()
-    raise UsageError(f"'{name}' on the Hugging Face hub has no {CONFIG}: name the model that it was made from, "
-                     f"or {OWN_CODE}")
+    raise UsageError(
+        f"'{name}' on the Hugging Face hub has no {CONFIG}: name the model that it was made from, or {OWN_CODE}"
+    )
 
 
 def forbid_remote_code() -> None:
@@ -80,8 +81,10 @@ def _explained(name: str, error: Exception) -> str:
     if isinstance(error, errors.GatedRepoError):
         return f"'{name}' is gated: accept its terms at {constants.ENDPOINT}/{name}, and {log_in}"
     if constants.HF_HUB_OFFLINE:
-        return (f"there is no file '{name}', and the Hugging Face hub is in offline mode without that model in its "
-                f"cache: unset HF_HUB_OFFLINE, or {local}")
+        return (
+            f"there is no file '{name}', and the Hugging Face hub is in offline mode without that model in its "
+            f"cache: unset HF_HUB_OFFLINE, or {local}"
+        )
     response = getattr(error, "response", None)
     status = getattr(response, "status_code", None)
     said = getattr(response, "headers", {}).get("X-Error-Message") or getattr(error, "server_message", None) or ""
@@ -92,9 +95,13 @@ def _explained(name: str, error: Exception) -> str:
     if status == 403 or (status in (401, 404) and said and not isinstance(error, errors.RepositoryNotFoundError)):
         return f"the hub denies you '{name}' ({reason}): ask for access and {log_in}, or {local}"
     if status in (401, 404) or isinstance(error, errors.HFValidationError):
-        return (f"there is no file '{name}', and the Hugging Face hub shows you no such model: correct the name, or "
-                f"for a private or gated model {log_in}" + f" ({reason})" * bool(said))
+        return (
+            f"there is no file '{name}', and the Hugging Face hub shows you no such model: correct the name, or "
+            f"for a private or gated model {log_in}" + f" ({reason})" * bool(said)
+        )
     if isinstance(error, OSError) and error.filename:
         return f"the config of '{name}' cannot be stored ({describe(error)}): set HF_HOME to another directory"
-    return (f"there is no file '{name}', and the hub at {constants.ENDPOINT} cannot be reached "
-            f"({reason if status else describe(error)}): check the network, or {local}")
+    return (
+        f"there is no file '{name}', and the hub at {constants.ENDPOINT} cannot be reached "
+        f"({reason if status else describe(error)}): check the network, or {local}"
+    )

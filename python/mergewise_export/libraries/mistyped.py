@@ -22,8 +22,11 @@ def naming_mistyped_keys(what: str, config: Mapping[str, Any], defaults: Mapping
     try:
         yield
     except (TypeError, ValueError) as error:
-        suspects = [f"`{key}` is {json.dumps(value)}, expected a value like {json.dumps(defaults[key])}"
-                    for key, value in config.items() if _differs_in_type(value, defaults.get(key))]
+        suspects = [
+            f"`{key}` is {json.dumps(value)}, expected a value like {json.dumps(defaults[key])}"
+            for key, value in config.items()
+            if _differs_in_type(value, defaults.get(key))
+        ]
         if not suspects:
             raise
         raise UsageError(f"{what}: {some(suspects, 3)} (building the model failed with {describe(error)})") from error

@@ -22,10 +22,13 @@ def require(names: list[str]) -> None:
     if missing:
         raise MissingPackage(
             f"the exporter's Python lacks {', '.join(missing)}: run `{sys.executable} -m pip install "
-            f"{' '.join(missing)}`, or set MERGEWISE_PYTHON to the Python that you train with")
+            f"{' '.join(missing)}`, or set MERGEWISE_PYTHON to the Python that you train with"
+        )
     for name in names:
         try:
             importlib.import_module(name)
         except Exception as error:
-            raise MissingPackage(f"{name} cannot be imported ({describe(error)}): run `{sys.executable} -m pip install "
-                                 f"--upgrade {name}`, or set MERGEWISE_PYTHON to another Python") from error
+            raise MissingPackage(
+                f"{name} cannot be imported ({describe(error)}): run `{sys.executable} -m pip install "
+                f"--upgrade {name}`, or set MERGEWISE_PYTHON to another Python"
+            ) from error

@@ -64,8 +64,10 @@ class Sample:
 
     def inputs(self) -> Inputs:
         has = " and ".join(filter(None, [", ".join(self.parts[:-1]), self.parts[-1]]))
-        for flag, unused in (("--sequence-length", self._sizes.sequence_length and not self._length),
-                             ("--image-size", self._sizes.image_size and not self._has_image)):
+        for flag, unused in (
+            ("--sequence-length", self._sizes.sequence_length and not self._length),
+            ("--image-size", self._sizes.image_size and not self._has_image),
+        ):
             if unused:
                 raise UsageError(f"{flag} does not apply to this model, whose sample has {has}: leave it out")
         return Inputs(self.batch, [f"A sample has {has}.", *self.notes], self._length)

@@ -16,8 +16,12 @@ from mergewise_export.libraries.built_in import BUILT_IN
 from mergewise_export.libraries.job import Job, Sizes
 from mergewise_export.libraries.packages import OWN_CODE
 
-_LIBRARY_BY_KEY = {"_class_name": "diffusers", "model_type": "transformers", "architectures": "transformers",
-                   "architecture": "timm"}
+_LIBRARY_BY_KEY = {
+    "_class_name": "diffusers",
+    "model_type": "transformers",
+    "architectures": "transformers",
+    "architecture": "timm",
+}
 
 
 @dataclass(frozen=True)
@@ -66,8 +70,10 @@ def _config_file(text: str) -> Path:
         return path
     if hub.is_hub_name(text):
         return hub.fetch(text)
-    raise UsageError(f"'{text}' has no config, expected its path, OWNER/NAME on the Hugging Face hub, one of "
-                     f"{', '.join(BUILT_IN)}, or package.module:name for `mergewise export`")
+    raise UsageError(
+        f"'{text}' has no config, expected its path, OWNER/NAME on the Hugging Face hub, one of "
+        f"{', '.join(BUILT_IN)}, or package.module:name for `mergewise export`"
+    )
 
 
 def _first_file(directory: Path, names: Sequence[str]) -> Path:
@@ -83,8 +89,10 @@ def _without_adapter(file: Path) -> Source:
     for key, library in _LIBRARY_BY_KEY.items():
         if config.get(key):
             return Source(_name_of(file), config, library, [own])
-    raise UsageError(f"{own}: there is no `model_type`, expected a config as Transformers, Diffusers or timm save it: "
-                     f"name that, or {OWN_CODE}")
+    raise UsageError(
+        f"{own}: there is no `model_type`, expected a config as Transformers, Diffusers or timm save it: "
+        f"name that, or {OWN_CODE}"
+    )
 
 
 def _base_of(file: Path, adapter: dict[str, Any]) -> Source:

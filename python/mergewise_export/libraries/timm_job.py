@@ -24,8 +24,11 @@ def job_of(config: dict[str, Any], sizes: Sizes) -> Job:
     registered = timm.get_pretrained_cfg(name)
     # The oldest configs have these keys at the top.
     settings = {**(registered.to_dict() if registered else {}), **(config.get("pretrained_cfg") or {}), **config}
-    arguments = {key: value for key, value in (config.get("model_args") or {}).items()
-                 if not key.startswith(("pretrained", "checkpoint"))}
+    arguments = {
+        key: value
+        for key, value in (config.get("model_args") or {}).items()
+        if not key.startswith(("pretrained", "checkpoint"))
+    }
     channels, *own_size = settings.get("input_size") or _DEFAULTS["input_size"]
     sample = Sample(sizes)
     shape = (arguments.get("in_chans", channels), *sample.image(arguments.pop("img_size", own_size)))

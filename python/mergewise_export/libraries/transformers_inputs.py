@@ -83,11 +83,16 @@ class _Signature:
         for name, value in (("use_cache", False), ("return_loss", True)):
             if name in self.arguments:
                 self.sample.shared(name, value)
-        missing = [name for name, one in self.arguments.items() if name not in self.sample.makers
-                   and one.default is one.empty and one.kind is one.POSITIONAL_OR_KEYWORD]
+        missing = [
+            name
+            for name, one in self.arguments.items()
+            if name not in self.sample.makers and one.default is one.empty and one.kind is one.POSITIONAL_OR_KEYWORD
+        ]
         if missing or not self.sample.parts:
-            raise UsageError(f"{self.model_class.__name__} takes `{[*missing, *self.arguments][0]}`, for which there "
-                             f"is no default: {OWN_INPUTS}")
+            raise UsageError(
+                f"{self.model_class.__name__} takes `{[*missing, *self.arguments][0]}`, for which there "
+                f"is no default: {OWN_INPUTS}"
+            )
         return self.sample.inputs()
 
     def tokens(self, length: int) -> torch.Tensor:
@@ -113,7 +118,7 @@ class _Signature:
         for medium in self.media:
             if length <= begin + medium.tokens:
                 raise UsageError(f"{medium.name} takes {medium.tokens} of the {length} tokens: raise --sequence-length")
-            tokens[begin:begin + medium.tokens] = medium.mark
+            tokens[begin : begin + medium.tokens] = medium.mark
             begin += medium.tokens + 1
             if medium.mark == self.image_token:
                 tokens[0] = setting(self.config, "vision_start_token_id", default=tokens[0])
@@ -128,10 +133,15 @@ class _Signature:
     def check_length(self, length: int, positions: int) -> None:
         """Fake tensors would not notice an index beyond the learned positions."""
         if 0 < positions < length and any(
-                isinstance(module, torch.nn.Embedding) and 0 <= module.num_embeddings - positions <= 2
-                and ("position" in name or name.endswith("wpe")) for name, module in self.meta_model().named_modules()):
-            raise UsageError(f"{self.model_class.__name__} has {positions} positions, so {length} tokens do not fit: "
-                             "lower --sequence-length")
+            isinstance(module, torch.nn.Embedding)
+            and 0 <= module.num_embeddings - positions <= 2
+            and ("position" in name or name.endswith("wpe"))
+            for name, module in self.meta_model().named_modules()
+        ):
+            raise UsageError(
+                f"{self.model_class.__name__} has {positions} positions, so {length} tokens do not fit: "
+                "lower --sequence-length"
+            )
 
     def add_target(self) -> None:
         positions = setting(self.text, "max_target_positions", *_POSITIONS, default=0)
@@ -162,7 +172,7 @@ class _Signature:
         if "spatial_shapes" in self.arguments:
             patch = self.vision.patch_size
             rows, columns = (side // patch for side in self.sample.image(256))
-            self.sample.floats(name, rows * columns, 3 * patch ** 2, what="an image as patches")
+            self.sample.floats(name, rows * columns, 3 * patch**2, what="an image as patches")
             self.sample.repeated("spatial_shapes", [rows, columns])
             self.sample.repeated("pixel_attention_mask", [1] * (rows * columns))
             return
@@ -180,8 +190,8 @@ class _Signature:
         """Adds an image as the flat patches that the lone encoders of Qwen-VL and its relatives take."""
         patch, merge = pair(self.vision.patch_size)[0], setting(self.vision, "spatial_merge_size", default=1)
         side: int = max(round(self.sample.image(448)[0] / (patch * merge)), 1) * merge
-        width = 3 * setting(self.vision, "temporal_patch_size", default=1) * patch ** 2
-        self.sample.makers[name] = lambda batch: torch.randn(batch * side ** 2, width)
+        width = 3 * setting(self.vision, "temporal_patch_size", default=1) * patch**2
+        self.sample.makers[name] = lambda batch: torch.randn(batch * side**2, width)
         self.sample.repeated("grid_thw", [1, side, side])
         self.sample.parts.append(f"an image of 3 x {side * patch} x {side * patch}")
 
@@ -203,8 +213,14 @@ class _Signature:
 
     def audio_layouts(self) -> list[Any]:
         """Returns the shapes to try, each with its length in time. No config says which axis is the time."""
-        bins = setting(self.audio, "num_mel_bins", "feature_projection_input_dim", "input_feat_per_channel",
-                       "feature_size", default=80)
+        bins = setting(
+            self.audio,
+            "num_mel_bins",
+            "feature_projection_input_dim",
+            "input_feat_per_channel",
+            "feature_size",
+            default=80,
+        )
         length = AUDIO_SECONDS * _FRAMES_PER_SECOND
         if "input_features" in self.arguments:
             if setting(self.audio, "num_mel_bins") and (positions := setting(self.audio, "max_source_positions")):
@@ -224,8 +240,11 @@ class _Signature:
     def audio_masks(self) -> list[str]:
         """Most models run faster without a mask, so only those that need one get it."""
         names = ("input_features_mask", "feature_attention_mask", "padding_mask", "attention_mask")
-        return [name for name in names if name in self.arguments
-                and (self.arguments[name].default is not None or self.has_task("RNNT", "TDT"))]
+        return [
+            name
+            for name in names
+            if name in self.arguments and (self.arguments[name].default is not None or self.has_task("RNNT", "TDT"))
+        ]
 
     def add_audio(self, shape: tuple[int, ...], length: int) -> None:
         if not shape:
@@ -243,8 +262,11 @@ class _Signature:
         name = next(iter(self.arguments))
         if name == "past_values" and setting(self.config, "num_input_channels"):
             self.sample.floats(name, self.config.context_length, self.config.num_input_channels, what="a time series")
-        elif name in ("latents", "hidden_states", "inputs_embeds", "spectrogram") and not self.sample.parts and (
-                shapes := self.shapes_for_first_layers(self.sample.length(_ENCODER_TOKENS))):
+        elif (
+            name in ("latents", "hidden_states", "inputs_embeds", "spectrogram")
+            and not self.sample.parts
+            and (shapes := self.shapes_for_first_layers(self.sample.length(_ENCODER_TOKENS)))
+        ):
             self.sample.floats(name, *shapes[0], what=f"`{name}`")
 
     def shapes_for_first_layers(self, length: int) -> list[tuple[int, ...]]:
@@ -253,8 +275,11 @@ class _Signature:
         kinds = (torch.nn.Conv1d, torch.nn.ConvTranspose1d, torch.nn.Linear)
         parts = (getattr(model, "encoder", None) or model).children()
         layers = [next((one for one in part.modules() if isinstance(one, kinds)), None) for part in parts]
-        return [(length, layer.in_features) if isinstance(layer, torch.nn.Linear) else (layer.in_channels, length)
-                for layer in layers if layer is not None]
+        return [
+            (length, layer.in_features) if isinstance(layer, torch.nn.Linear) else (layer.in_channels, length)
+            for layer in layers
+            if layer is not None
+        ]
 
     def meta_model(self) -> Any:
         return build_without_weights(lambda: self.model_class(copy.deepcopy(self.config)))

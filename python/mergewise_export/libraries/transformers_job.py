@@ -18,20 +18,35 @@ from mergewise_export.libraries.packages import OWN_CODE
 from mergewise_export.libraries.transformers_inputs import classes_for, default_inputs
 
 # These keys can name code or weights on the hub, or set what the commands' own flags decide.
-_DROPPED = re.compile(r"auto_map|_?(attn|experts)_implementation.*|(torch_)?dtype|gradient_checkpointing|torchscript|"
-                      r"return_dict|use_pretrained_backbone|trust_remote_code|reference_compile|quantization_config")
+_DROPPED = re.compile(
+    r"auto_map|_?(attn|experts)_implementation.*|(torch_)?dtype|gradient_checkpointing|torchscript|"
+    r"return_dict|use_pretrained_backbone|trust_remote_code|reference_compile|quantization_config"
+)
 _RANDOM = re.compile(r".*layer_?drop|mask_feature_prob")
 # A config without `architectures` gets the first of these heads that its type has.
-_TASKS = ("SPEECH_SEQ_2_SEQ", "SEQ_TO_SEQ_CAUSAL_LM", "IMAGE_TEXT_TO_TEXT", "MASKED_LM", "CAUSAL_LM", "CTC",
-          "OBJECT_DETECTION")
-_TASK_BY_PEFT_NAME = {"SEQ_CLS": "SEQUENCE_CLASSIFICATION", "TOKEN_CLS": "TOKEN_CLASSIFICATION",
-                      "QUESTION_ANS": "QUESTION_ANSWERING"}
+_TASKS = (
+    "SPEECH_SEQ_2_SEQ",
+    "SEQ_TO_SEQ_CAUSAL_LM",
+    "IMAGE_TEXT_TO_TEXT",
+    "MASKED_LM",
+    "CAUSAL_LM",
+    "CTC",
+    "OBJECT_DETECTION",
+)
+_TASK_BY_PEFT_NAME = {
+    "SEQ_CLS": "SEQUENCE_CLASSIFICATION",
+    "TOKEN_CLS": "TOKEN_CLASSIFICATION",
+    "QUESTION_ANS": "QUESTION_ANSWERING",
+}
 
 
 def with_head_for(task_type: str | None, saved: dict[str, Any]) -> dict[str, Any]:
     """An adapter's base model names the head that it was pretrained with, and not the one of the adapter's task."""
-    table = modeling_auto.MODEL_MAPPING_NAMES if task_type == "FEATURE_EXTRACTION" else classes_for(
-        _TASK_BY_PEFT_NAME.get(task_type or "", ""))
+    table = (
+        modeling_auto.MODEL_MAPPING_NAMES
+        if task_type == "FEATURE_EXTRACTION"
+        else classes_for(_TASK_BY_PEFT_NAME.get(task_type or "", ""))
+    )
     name = table.get(saved.get("model_type", ""))
     return {**saved, "architectures": [name]} if isinstance(name, str) and not saved.get("auto_map") else saved
 
@@ -57,9 +72,15 @@ def job_of(saved: dict[str, Any], sizes: Sizes) -> Job:
         return model
 
     is_altered = saved.get("auto_map") or saved.get("quantization_config")
-    return Job(build, lambda: default_inputs(model_class, config, sizes), loss_of, "transformers", assumptions,
-               layer_drop=any("drop" in key for key in changed),
-               architecture=None if is_altered else model_class.__name__)
+    return Job(
+        build,
+        lambda: default_inputs(model_class, config, sizes),
+        loss_of,
+        "transformers",
+        assumptions,
+        layer_drop=any("drop" in key for key in changed),
+        architecture=None if is_altered else model_class.__name__,
+    )
 
 
 def _class_of(saved: dict[str, Any]) -> tuple[Any, list[str]]:
@@ -75,7 +96,8 @@ def _class_of(saved: dict[str, Any]) -> tuple[Any, list[str]]:
                 why = f"Transformers has no {name}" if name else "the config has no `architectures`"
                 return getattr(transformers, usual), [f"The class is {usual}, because {why}."]
     what = f"Transformers {transformers.__version__} has no model '{name or kind}'" + (
-        f" of type '{kind}'" if name and kind else "")
+        f" of type '{kind}'" if name and kind else ""
+    )
     if saved.get("auto_map"):
         raise UsageError(f"{what}, and code from the hub is never run: {OWN_CODE}")
     raise UsageError(f"{what}: upgrade Transformers, or {OWN_CODE}")

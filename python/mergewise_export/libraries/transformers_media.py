@@ -54,8 +54,17 @@ def _image_layouts(config: Any, vision: Any, size: tuple[int, int], is_exact: bo
     name = names.get("torchvision") if isinstance(names, dict) else next(filter(None, reversed(names)), None)
     box = dict(zip(("height", "width"), size, strict=True))
     whole = {"do_image_splitting": False, "crop_to_patches": False, "crop_size": box}
-    whole |= {key: value for key in ("patch_size", "temporal_patch_size", "pooling_kernel_size", "spatial_merge_size",
-                                     "image_grid_pinpoints") if (value := setting(vision, key) or setting(config, key))}
+    whole |= {
+        key: value
+        for key in (
+            "patch_size",
+            "temporal_patch_size",
+            "pooling_kernel_size",
+            "spatial_merge_size",
+            "image_grid_pinpoints",
+        )
+        if (value := setting(vision, key) or setting(config, key))
+    }
     if "spatial_merge_size" in whole:
         whole["merge_size"] = whole["spatial_merge_size"]
     exact: list[dict[str, Any]] = [{"do_resize": False, "max_image_size": {"longest_edge": max(size)}}, {"size": box}]

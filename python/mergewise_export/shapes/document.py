@@ -132,8 +132,10 @@ def _frozen_tensors(recording: Recording, blocks: set[str]) -> Iterator[dict[str
 def _assumptions(recording: Recording, traits: dict[str, Any]) -> Iterator[str]:
     yield from recording.step.assumptions
     if unused := traits.get("unused_parameters"):
-        yield (f"Parameters that got no gradient count as frozen: {some(unused, 2)}. Unless you freeze them, DDP needs "
-               "`find_unused_parameters=True`.")
+        yield (
+            f"Parameters that got no gradient count as frozen: {some(unused, 2)}. Unless you freeze them, DDP needs "
+            "`find_unused_parameters=True`."
+        )
     if not recording.autocast:
         yield "The model did not run under autocast, so its activations count as fp32 there."
 
@@ -157,8 +159,13 @@ def _input_shape(recording: Recording) -> list[int]:
 
 
 def document_of(
-    recording: Recording, name: str, sequence_length: int | None, assumptions: Sequence[str], library: str | None,
-    layer_drop: bool = False, architecture: str | None = None,
+    recording: Recording,
+    name: str,
+    sequence_length: int | None,
+    assumptions: Sequence[str],
+    library: str | None,
+    layer_drop: bool = False,
+    architecture: str | None = None,
 ) -> dict[str, Any]:
     model, step, traits = recording.model, recording.step, traits_of(recording, layer_drop)
     tensors = {}

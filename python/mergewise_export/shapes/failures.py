@@ -47,4 +47,5 @@ def explained(kind: type[ExportError], what: str) -> Iterator[None]:
 
 def _needs_values(what: str, error: BaseException) -> UsageError:
     return NeedsRealTensorsError(
-        f"{what} depends on a tensor's values{_place(error)}, which fake tensors lack: {ON_REAL_TENSORS}")
+        f"{what} depends on a tensor's values{_place(error)}, which fake tensors lack: {ON_REAL_TENSORS}"
+    )

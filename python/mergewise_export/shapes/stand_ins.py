@@ -28,8 +28,11 @@ def _in_chunks(values: torch.Tensor, state: int, chunk: int, scores: int) -> lis
     """Each chunk has causal attention with `scores` matrices of scores, and one more product with the state."""
     batch, length, heads, width = values.shape
     count, seen = batch * heads * math.ceil(length / chunk), (chunk + 1) // 2
-    return [Gemm(chunk, seen, state, scores * count), Gemm(chunk, width, seen, count),
-            Gemm(chunk, width, state, (scores + 1) * count)]
+    return [
+        Gemm(chunk, seen, state, scores * count),
+        Gemm(chunk, width, seen, count),
+        Gemm(chunk, width, state, (scores + 1) * count),
+    ]
 
 
 def _mamba(values: Any, _step: Any, decay: Any, *_: Any, return_last_state: bool = False, **_options: Any) -> _Scan:
@@ -37,8 +40,9 @@ def _mamba(values: Any, _step: Any, decay: Any, *_: Any, return_last_state: bool
     return values, [Gemm(length, width, decay.shape[-1], batch)], return_last_state
 
 
-def _mamba2(values: Any, _step: Any, _decay: Any, keys: Any, _queries: Any, chunk_size: int, *_: Any,
-            **options: Any) -> _Scan:
+def _mamba2(
+    values: Any, _step: Any, _decay: Any, keys: Any, _queries: Any, chunk_size: int, *_: Any, **options: Any
+) -> _Scan:
     return values, _in_chunks(values, keys.shape[-1], chunk_size, 1), options.get("return_final_states", False)
 
 
@@ -56,8 +60,9 @@ _SCANS: dict[str, Callable[..., _Scan]] = {
 }
 
 
-def _kernel(recorder: Recorder, layer: Layer, operands: list[torch.Tensor], like: torch.Tensor,
-            shape: Sequence[int]) -> torch.Tensor:
+def _kernel(
+    recorder: Recorder, layer: Layer, operands: list[torch.Tensor], like: torch.Tensor, shape: Sequence[int]
+) -> torch.Tensor:
     def run() -> tuple[torch.Tensor, list[torch.Tensor]]:
         result = like.new_empty(shape)
         return result.normal_() if recorder.has_values(result) else result, [result]
@@ -73,16 +78,18 @@ def _scan(recorder: Recorder, name: str, /, *args: Any, **options: Any) -> Any:
     return (result, None) if has_state else result
 
 
-def _flash_attention(recorder: Recorder, module: Any, query: Any, key: Any, value: Any, *args: Any,
-                     **options: Any) -> Any:
+def _flash_attention(
+    recorder: Recorder, module: Any, query: Any, key: Any, value: Any, *args: Any, **options: Any
+) -> Any:
     recorder.assume("Attention takes the time of flash attention, since this model cannot use PyTorch's own.")
     layer = layers.attention(query, value, bool(getattr(module, "is_causal", False)), options.get("sliding_window"))
     # Without flash attention, such a model saves its probabilities in fp32 and in 16 bits, and any capped scores.
     # Those with sinks keep their softmax in 16 bits.
     copies = (2 if hasattr(module, "sinks") else 3) + bool(options.get("softcap"))
     layer.masked = copies * math.prod(query.shape[:-1]) * key.shape[-2]
-    learned = [one for one in tensors_in([getattr(module, "sinks", None), *args, *options.values()])
-               if one.requires_grad]
+    learned = [
+        one for one in tensors_in([getattr(module, "sinks", None), *args, *options.values()]) if one.requires_grad
+    ]
     batch, heads, positions, _ = query.shape
     shape = (batch, positions, heads, value.shape[-1])
     return _kernel(recorder, layer, [query, key, value, *dict.fromkeys(learned)], value, shape), None

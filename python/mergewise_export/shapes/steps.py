@@ -152,8 +152,17 @@ class _Job:
             ready = self._backward(loss) if backward else []
         logits = torch.empty(0) if recorder.logits is None else recorder.logits
         in_fp32, assumptions = logits.dtype == torch.float32, list(recorder.assumptions)
-        return Step(batch, _shapes_in(inputs), recorder.layers, recorder.called, logits.numel(), in_fp32, assumptions,
-                    recorder.layer_drop, ready)
+        return Step(
+            batch,
+            _shapes_in(inputs),
+            recorder.layers,
+            recorder.called,
+            logits.numel(),
+            in_fp32,
+            assumptions,
+            recorder.layer_drop,
+            ready,
+        )
 
     def optional_step(self, batch: int, precision: str = "fp32") -> Step | None:
         try:
@@ -236,14 +245,17 @@ def _first_steps(job: _Job, batch: int) -> tuple[Step, Step | None]:
         job.calls_training_step = False
         with contextlib.suppress(ExportError):
             step, doubled = _fp32_steps(job, batch)
-            step.assumptions.append("This is forward() with a default loss, because training_step() did not run on "
-                                    f"these inputs without a trainer ({' '.join(str(error).split())[-120:]}).")
+            step.assumptions.append(
+                "This is forward() with a default loss, because training_step() did not run on "
+                f"these inputs without a trainer ({' '.join(str(error).split())[-120:]})."
+            )
             return step, doubled
         raise
 
 
-def _record(model: torch.nn.Module, inputs: Callable[[int], object], loss: Any, batch: int,
-            device: torch.device | None) -> Recording:
+def _record(
+    model: torch.nn.Module, inputs: Callable[[int], object], loss: Any, batch: int, device: torch.device | None
+) -> Recording:
     dtypes = {parameter.dtype for parameter in model.parameters() if parameter.requires_grad}
     # This is entered again, because building the model may have imported torch.compile's modules.
     with quiet_and_eager():

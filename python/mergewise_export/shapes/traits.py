@@ -15,8 +15,11 @@ _LAYER_DROP = re.compile(r".*layer_?drop(_rate|_prob)?")
 
 def _drops_layers(model: torch.nn.Module) -> bool:
     owners = [owner for module in model.modules() for owner in (module, vars(module).get("config"))]
-    return any(isinstance(value, float) and value > 0 and _LAYER_DROP.fullmatch(key)
-               for owner in owners for key, value in getattr(owner, "__dict__", {}).items())
+    return any(
+        isinstance(value, float) and value > 0 and _LAYER_DROP.fullmatch(key)
+        for owner in owners
+        for key, value in getattr(owner, "__dict__", {}).items()
+    )
 
 
 def traits_of(recording: Recording, layer_drop: bool) -> dict[str, Any]:

@@ -67,8 +67,9 @@ class Weights:
             if isinstance(tensor, torch.Tensor) and (table is not vars(module) or tensor.is_meta)
         ]
 
-    def install(self, trained: torch.dtype, frozen: torch.dtype, fakes: Fakes | None,
-                buffers: torch.dtype | None = None) -> None:
+    def install(
+        self, trained: torch.dtype, frozen: torch.dtype, fakes: Fakes | None, buffers: torch.dtype | None = None
+    ) -> None:
         made: dict[int, torch.Tensor] = {}  # Tied weights stay tied.
         for table, key, old in self._places:
             if id(old) not in made:

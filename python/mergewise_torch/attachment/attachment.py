@@ -176,8 +176,10 @@ class Attachment:
         if theirs == self._parameter_ids or (not self.installer.knows(ddp) and theirs & self._parameter_ids):
             return True
         if self.installer.wanted.compress is not None and self.installer.wanted.compress.is_fixed:
-            self.calls.warn_once(f"parts of the model are in several DDPs, and that of {type(ddp.module).__name__} is "
-                                 "not compressed: call compress_gradients() for each part, and not for the whole.")
+            self.calls.warn_once(
+                f"parts of the model are in several DDPs, and that of {type(ddp.module).__name__} is "
+                "not compressed: call compress_gradients() for each part, and not for the whole."
+            )
         return False
 
     def _move_to(self, ddp: DistributedDataParallel) -> None:
@@ -197,9 +199,11 @@ class Attachment:
     def _check_weights(self, ddp: DistributedDataParallel, is_new: bool) -> None:
         drops = self.compressor.drop_if_weights_were_loaded(ddp, self.traffic.counters.steps, is_new)
         if drops and (policy := self.calls.current) is not None:
-            self.calls.warn_once(f"other weights were loaded into the model, so {policy.name} drops the residuals of "
-                                 f"the steps before: to return to a checkpoint exactly, also call {policy.name}() with "
-                                 "resume=.")
+            self.calls.warn_once(
+                f"other weights were loaded into the model, so {policy.name} drops the residuals of "
+                f"the steps before: to return to a checkpoint exactly, also call {policy.name}() with "
+                "resume=."
+            )
 
     def _on_hook_failure(self) -> None:
         """It runs in the backward pass, so the hook is retired only in the next forward pass. A search warns itself."""

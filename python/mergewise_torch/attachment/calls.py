@@ -107,8 +107,14 @@ class Calls:
             output.warn(text)
         self._warned.add(text)
 
-    def call(self, kind: type[Policy], request: Request, source: Source | None, problem: str = "",
-             tuning: Tuning | None = None) -> Tuning:
+    def call(
+        self,
+        kind: type[Policy],
+        request: Request,
+        source: Source | None,
+        problem: str = "",
+        tuning: Tuning | None = None,
+    ) -> Tuning:
         latest = self.latest
         if latest is not None and latest.request.arguments == request.arguments and not problem:
             tuning = latest.tuning
@@ -156,8 +162,10 @@ class Calls:
     def depart(self) -> list[Arguments]:
         """Returns the pending calls for a new process, which then tells what has become of them."""
         self._logs_at_exit = False
-        return [(type(call.policy), call.policy.request, call.source, call.problem, call.policy.tuning)
-                for call in self.pending]
+        return [
+            (type(call.policy), call.policy.request, call.source, call.problem, call.policy.tuning)
+            for call in self.pending
+        ]
 
     def sign_in(self, *of_wrappers: Voters) -> None:
         """Reads the checkpoints of the pending calls, and tells the ranks of these and all earlier wrappers."""
@@ -175,8 +183,9 @@ class Calls:
         """Whether a call has failed on this rank, and the others must still learn that."""
         return any(call.problem and call.needs_all and not call.ballots for call in self.pending)
 
-    def take_effect(self, voters: Voters, group: dist.ProcessGroup, device: torch.device,
-                    ddp: DistributedDataParallel | None) -> None:
+    def take_effect(
+        self, voters: Voters, group: dist.ProcessGroup, device: torch.device, ddp: DistributedDataParallel | None
+    ) -> None:
         """Applies the pending calls in their order, as a rank does that has made a forward pass between them."""
         self.sign_in(voters)
         calls, self.pending, is_first = self.pending, [], dist.get_rank() == voters.members[0]
@@ -202,13 +211,20 @@ class Calls:
                     earlier.end(REPLACED)
         self.refresh()
 
-    def _agree(self, call: _Pending, voters: Voters, group: dist.ProcessGroup, device: torch.device,
-               has_earlier: bool) -> Saved | MergewiseError | None:
+    def _agree(
+        self, call: _Pending, voters: Voters, group: dist.ProcessGroup, device: torch.device, has_earlier: bool
+    ) -> Saved | MergewiseError | None:
         """Raises a Disagreement unless all ranks have made the call. Returns its checkpoint, or why none can resume."""
         try:
-            votes = [] if not call.needs_all else call.ballots[voters].count(
-                voters.members, agreement.deadline_for(group, device),
-                seconds_if_promised=TIMEOUT_SHARE * internals.timeout_of(group, device))
+            votes = (
+                []
+                if not call.needs_all
+                else call.ballots[voters].count(
+                    voters.members,
+                    agreement.deadline_for(group, device),
+                    seconds_if_promised=TIMEOUT_SHARE * internals.timeout_of(group, device),
+                )
+            )
         except agreement.Disagreement as error:
             if has_earlier or not call.policy.request.searches:
                 raise
@@ -229,8 +245,13 @@ class Calls:
     def _job_of(self, module: torch.nn.Module) -> dict[str, object]:
         return checkpoint.job_of(module, self.attachment.ranks, self.attachment.reduced_ids)
 
-    def _start(self, policy: Policy, saved: Saved | MergewiseError | None, ddp: DistributedDataParallel | None,
-               should_log: bool) -> None:
+    def _start(
+        self,
+        policy: Policy,
+        saved: Saved | MergewiseError | None,
+        ddp: DistributedDataParallel | None,
+        should_log: bool,
+    ) -> None:
         policy.source = None
         if ddp is None:
             return policy.take_effect_in_fsdp(saved, should_log)
@@ -249,8 +270,11 @@ class Calls:
         assert latest is not None
         if model is None:
             if any(next(layer.parameters(), None) is not None for one in self._layers if (layer := one()) is not None):
-                return latest.end(f"{latest.name} has no effect: the model's layers were moved into another module, so "
-                                  "make the call on that one.", warns=own_rank() == 0)
+                return latest.end(
+                    f"{latest.name} has no effect: the model's layers were moved into another module, so "
+                    "make the call on that one.",
+                    warns=own_rank() == 0,
+                )
             return latest.end("The model was deleted before it was trained.")
         try:
             if not self._has_scanned_again and not attachment.finder.has_ddp:
@@ -261,8 +285,9 @@ class Calls:
             for module in model.modules():
                 support.check_wrapper(module, latest.takes_fsdp2)
             ours = set(model.parameters())
-            stepped = [parameter for group in optimizer.param_groups for parameter in group["params"]
-                       if parameter in ours]
+            stepped = [
+                parameter for group in optimizer.param_groups for parameter in group["params"] if parameter in ours
+            ]
             if stepped and not latest.done:
                 latest.stepped_without_wrapper(stepped, own_rank() == 0)
         except Exception as error:
@@ -311,13 +336,17 @@ class Calls:
                     state = {**state, "question": request.question, "steps": 0, "verdict": None}
                 return state, request
         module, progress = attachment.module(), attachment.replicas.progress
-        return {"schema": checkpoint.SCHEMA,
-                "job": None if module is None else self._job_of(module),
-                "question": request.question, "steps": latest.steps,
-                "verdict": latest.outcome and asdict(latest.outcome), "counters": asdict(attachment.traffic.counters),
-                "compression": None if resuming else attachment.compressor.state_dict(module),
-                "replicas": progress and asdict(progress),
-                "world": dist.get_world_size() if dist.is_initialized() else 1}, request
+        return {
+            "schema": checkpoint.SCHEMA,
+            "job": None if module is None else self._job_of(module),
+            "question": request.question,
+            "steps": latest.steps,
+            "verdict": latest.outcome and asdict(latest.outcome),
+            "counters": asdict(attachment.traffic.counters),
+            "compression": None if resuming else attachment.compressor.state_dict(module),
+            "replicas": progress and asdict(progress),
+            "world": dist.get_world_size() if dist.is_initialized() else 1,
+        }, request
 
     def _at_exit(self) -> None:
         if self.current is not None:

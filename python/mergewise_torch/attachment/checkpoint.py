@@ -79,8 +79,9 @@ class Saved:
     def position(self) -> str:
         """What all ranks must have saved alike. Under join() they count different numbers of dense steps."""
         state = self.state
-        return repr((state["job"], state["steps"], self.outcome is None, self.counters.lossy_steps,
-                     state.get("replicas")))
+        return repr(
+            (state["job"], state["steps"], self.outcome is None, self.counters.lossy_steps, state.get("replicas"))
+        )
 
     def check_job(self, job: dict[str, object]) -> None:
         saved, ranks = self.state["job"] or job, job["ranks"]
@@ -99,9 +100,13 @@ def job_of(module: nn.Module, ranks: int, reduced_ids: set[int]) -> dict[str, ob
 
     While DDP reduces other parameters than are being trained, a match of their hash is enough too.
     """
+
     def hash_of(counts: Callable[[nn.Parameter], bool]) -> str:
-        listed = [(name, tuple(parameter.shape), str(parameter.dtype))
-                  for name, parameter in internals.parameters_by_name(module).items() if counts(parameter)]
+        listed = [
+            (name, tuple(parameter.shape), str(parameter.dtype))
+            for name, parameter in internals.parameters_by_name(module).items()
+            if counts(parameter)
+        ]
         return hashlib.sha256(repr(listed).encode()).hexdigest()[:16]
 
     trained = hash_of(lambda parameter: parameter.requires_grad)
@@ -125,8 +130,10 @@ def as_state_dict(state: State, rank: int, tuning: object, is_portable: bool) ->
 
 def in_state_dict(saved: object, tuning: object) -> Source:
     if not isinstance(saved, Mapping) or saved.get("schema") != SCHEMA:
-        raise ValueError(f"tuning.load_state_dict: the state is not of the format {SCHEMA}, expected what "
-                         "tuning.state_dict() returned")
+        raise ValueError(
+            f"tuning.load_state_dict: the state is not of the format {SCHEMA}, expected what "
+            "tuning.state_dict() returned"
+        )
     if ANY_RANK not in saved and (file := callers.accelerate_file(tuning, "tuning")):
         return Source(str(file.parent), file, is_file=True)
     return Source("a loaded state", dict(saved))

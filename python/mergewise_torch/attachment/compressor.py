@@ -71,10 +71,19 @@ class Compressor:
         wrappers.pin(ddp)
         with warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
-            state = new_state(ddp, parameters, wrappers, compress.settings, compress.scaler,
-                              compress.start if compress.is_fixed else 0)
-        caveats = [str(warning.message.args[0]) for warning in warned
-                   if isinstance(warning.message, Warning) and warning.category in (UserWarning, NoKernelsWarning)]
+            state = new_state(
+                ddp,
+                parameters,
+                wrappers,
+                compress.settings,
+                compress.scaler,
+                compress.start if compress.is_fixed else 0,
+            )
+        caveats = [
+            str(warning.message.args[0])
+            for warning in warned
+            if isinstance(warning.message, Warning) and warning.category in (UserWarning, NoKernelsWarning)
+        ]
         return Hook(state, compress, parameters.by_name, _placement_of(ddp), wrappers, caveats, self._on_failure)
 
     def move_to(self, ddp: DistributedDataParallel, setup: Setup) -> None:
@@ -83,9 +92,14 @@ class Compressor:
         if compress is None:
             return self.use(None)
         parameters = internals.parameters_by_name(ddp.module)
-        if (old is None or before is None or old.failure or str(old.compress) != str(compress)
-                or (before.rank, before.ranks) != (ddp.process_group.rank(), ddp.process_group.size())
-                or any(parameters.get(name) is not parameter for name, parameter in old.parameters.items())):
+        if (
+            old is None
+            or before is None
+            or old.failure
+            or str(old.compress) != str(compress)
+            or (before.rank, before.ranks) != (ddp.process_group.rank(), ddp.process_group.size())
+            or any(parameters.get(name) is not parameter for name, parameter in old.parameters.items())
+        ):
             return self.use(self.new_hook(ddp, compress))
         if old.compress is compress and old.made_for == _placement_of(ddp):
             return before.keep_buckets()
@@ -109,8 +123,9 @@ class Compressor:
         elif settings and settings.option("memory") == "residual":
             for name, residual in state["residuals"].items():
                 leftovers[name] = residual / state["scale"] + leftovers.get(name, 0)
-        moved = {parameters[name]: residual.to(parameters[name].device, copy=True)
-                 for name, residual in leftovers.items()}
+        moved = {
+            parameters[name]: residual.to(parameters[name].device, copy=True) for name, residual in leftovers.items()
+        }
         self.discard()
         self.leftovers.add(moved)
         self.use(hook)
@@ -122,8 +137,9 @@ class Compressor:
             self.leftovers.scaler = hook.compress.scaler
         if old is not None and (state := old.state) is not None:
             old.state, scale = None, old.compress.scaler.get_scale() if old.compress.scaler else 1
-            self.leftovers.add({old.parameters[name]: residual.div_(scale)
-                                for name, residual in state.take_residuals().items()})
+            self.leftovers.add(
+                {old.parameters[name]: residual.div_(scale) for name, residual in state.take_residuals().items()}
+            )
         self.has_residuals = bool(self.leftovers) or (hook is not None and hook.compress.has_residuals)
 
     def discard(self) -> None:
@@ -149,8 +165,11 @@ class Compressor:
         if steps != self._steps:
             self.leftovers.end_step()
         self._steps, in_hook = steps, self.hook is not None and self.hook.compress.has_residuals
-        drops = (self._loaded_weights is not None and self._loaded_weights.begin_pass()
-                 and (in_hook or bool(self.leftovers.residuals)))
+        drops = (
+            self._loaded_weights is not None
+            and self._loaded_weights.begin_pass()
+            and (in_hook or bool(self.leftovers.residuals))
+        )
         if drops:
             self.drop_residuals()
         self.has_residuals = in_hook or bool(self.leftovers)
@@ -167,12 +186,18 @@ class Compressor:
         if self.leftovers.is_ahead() and not callers.wants_a_template():
             output.warn(AHEAD_TEXT)
         named, residuals = {} if module is None else internals.parameters_by_name(module), self.leftovers.residuals
-        return {"hook": self.state and self.state.state_dict(),
-                "owed": {name: residuals[parameter].to("cpu", copy=True)
-                         for name, parameter in named.items() if parameter in residuals}}
+        return {
+            "hook": self.state and self.state.state_dict(),
+            "owed": {
+                name: residuals[parameter].to("cpu", copy=True)
+                for name, parameter in named.items()
+                if parameter in residuals
+            },
+        }
 
 
 def _placement_of(ddp: DistributedDataParallel) -> object:
     """A hook's state and buffers serve any DDP for which this is equal."""
-    return ddp.process_group, [(parameter.requires_grad, parameter.dtype, parameter.device)
-                               for parameter in ddp.module.parameters()]
+    return ddp.process_group, [
+        (parameter.requires_grad, parameter.dtype, parameter.device) for parameter in ddp.module.parameters()
+    ]

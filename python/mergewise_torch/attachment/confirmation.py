@@ -50,16 +50,23 @@ class Confirmation:
     def count(self, device: torch.device) -> bool:
         """Returns False if this step must be dense since a rank is idle, or raises a Disagreement."""
         ballot, self._ballot = self.cast(), None
-        votes = ballot.count(self._voters.members, internals.timeout_of(self._group, device),
-                             functools.partial(failure.check_connections, self._group))
+        votes = ballot.count(
+            self._voters.members,
+            internals.timeout_of(self._group, device),
+            functools.partial(failure.check_connections, self._group),
+        )
         return all(vote.offer["idle"] == "False" for vote in votes)
 
 
 class StepWatch(BackwardHooks):
     """Calls `on_backward` from the beginning of a step's backward pass on, and `on_step` at its end."""
 
-    def __init__(self, ddp: DistributedDataParallel, on_backward: Callable[[], object],
-                 on_step: Callable[[DistributedDataParallel], None]) -> None:
+    def __init__(
+        self,
+        ddp: DistributedDataParallel,
+        on_backward: Callable[[], object],
+        on_step: Callable[[DistributedDataParallel], None],
+    ) -> None:
         super().__init__(ddp)
         self._on_backward, self._on_step = on_backward, on_step
         self._register(ddp, on_outputs=ddp.static_graph or ddp.find_unused_parameters)

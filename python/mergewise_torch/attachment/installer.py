@@ -127,8 +127,9 @@ class Installer:
 
     # The transitions
 
-    def install(self, ddp: DistributedDataParallel, setup: Setup, policy: Policy | None,
-                saved: Saved | None = None) -> None:
+    def install(
+        self, ddp: DistributedDataParallel, setup: Setup, policy: Policy | None, saved: Saved | None = None
+    ) -> None:
         """Prepares this rank for a setup, and tells the policy once the ranks have confirmed it or not.
 
         The residuals carry over, unless `saved` replaces them.
@@ -237,8 +238,9 @@ class Installer:
                 deferring = setup.defer.connect(ddp)  # It begins with a collective, which no rank may miss.
                 change.guard = Guard(ddp, self._traffic, None, False)
                 change.guard.deferring = deferring
-            change.spare = SpareReducer(ddp, setup.caps or self.reducer.own_buckets,
-                                        change.guard.comm_hook if change.guard else None)
+            change.spare = SpareReducer(
+                ddp, setup.caps or self.reducer.own_buckets, change.guard.comm_hook if change.guard else None
+            )
         except Exception as error:
             problem = agreement.problem_of(error)
         try:

@@ -55,7 +55,8 @@ class Leftovers:
         """Whether residuals are in gradients that no optimizer has applied yet. Some optimizers change no version."""
         return bool(self._marks) and all(
             parameter.grad is not None and parameter.device == mark[1].device and _mark_of(parameter) == mark
-            for parameter, mark in self._marks.items())
+            for parameter, mark in self._marks.items()
+        )
 
     @internals.uncompiled
     def _add_to_gradient(self, parameter: nn.Parameter) -> None:

@@ -54,7 +54,8 @@ class _Sender:
         self._bits, self._seed = compress.settings.bits, compress.settings.option("seed")
         self._peers: dict[dist.ProcessGroup, quantized.Peers | CompressionError] = {}
         self._latest: weakref.WeakKeyDictionary[Unit, tuple[object, quantized.QuantizedAllReduce]] = (
-            weakref.WeakKeyDictionary())
+            weakref.WeakKeyDictionary()
+        )
 
     @property
     def has_started(self) -> bool:
@@ -69,8 +70,13 @@ class _Sender:
             except Exception as error:  # The other replicas would wait for this one.
                 problem = str(error) or type(error).__name__
             try:
-                self._peers[group] = quantized.Peers(group, device, self._compress.settings.option("topology"),
-                                                     problem=problem, buffer_bytes=self._buffer_bytes)
+                self._peers[group] = quantized.Peers(
+                    group,
+                    device,
+                    self._compress.settings.option("topology"),
+                    problem=problem,
+                    buffer_bytes=self._buffer_bytes,
+                )
             except CompressionError as error:
                 self._peers[group] = error.with_traceback(None)
         if isinstance(peers := self._peers[group], CompressionError):
@@ -147,8 +153,10 @@ class Replicas:
         try:
             support.check_replicas([unit.replicas for unit in self.units], compress)
             # The sum changes with this rank's shards, whatever the order of the units is.
-            checksum = sum(quantized.checksum_of(internals.local_part(shard.detach()) for shard in unit.trained_shards)
-                           for unit in self.units)
+            checksum = sum(
+                quantized.checksum_of(internals.local_part(shard.detach()) for shard in unit.trained_shards)
+                for unit in self.units
+            )
         except Exception as error:
             problem = agreement.problem_of(error)
         offer = {"sum": str(checksum), **self._checksums_by_replicas()}
@@ -166,8 +174,9 @@ class Replicas:
         elif str(compress) != str(self.compress):
             progress = replace(progress, steps=0)
         self.compress, self.progress = compress, progress
-        largest = max(sum(internals.local_part(shard.detach()).numel() for shard in unit.trained_shards)
-                      for unit in self.units)
+        largest = max(
+            sum(internals.local_part(shard.detach()).numel() for shard in unit.trained_shards) for unit in self.units
+        )
         self._seen, self._sender = {}, _Sender(compress, progress, largest) if compress else None
 
     def _checksums_by_replicas(self) -> dict[str, str]:
@@ -199,8 +208,11 @@ class Replicas:
                 stack.enter_context(unit.all_reduce_replaced(functools.partial(self._all_reduce, unit, layouts)))
             reduce()
         if layouts:
-            self._warn_of_dense("a unit has a custom all-reduce of yours" if unit.has_custom_all_reduce else
-                                f"FSDP of PyTorch {torch.__version__} went around the compressor")
+            self._warn_of_dense(
+                "a unit has a custom all-reduce of yours"
+                if unit.has_custom_all_reduce
+                else f"FSDP of PyTorch {torch.__version__} went around the compressor"
+            )
         self._attachment.calls.refresh()
 
     def _take_calls(self) -> None:
@@ -215,8 +227,14 @@ class Replicas:
         reduced yet, and no optimizer has changed the head.
         """
         version = sum(map(internals.version_of, unit.trained_shards[:1]))
-        if not self._seen or (id(unit) in self._seen and (self._seen[id(unit)] != version or id(next(
-                (first for first in self.units if first.replicas and first.trained_shards), unit)) in self._seen)):
+        if not self._seen or (
+            id(unit) in self._seen
+            and (
+                self._seen[id(unit)] != version
+                or id(next((first for first in self.units if first.replicas and first.trained_shards), unit))
+                in self._seen
+            )
+        ):
             self._seen.clear()
             self._traffic.count(1, 0, 0)
             self.is_lossy = False
@@ -224,8 +242,7 @@ class Replicas:
                 self.progress.steps += 1
         self._seen[id(unit)] = version
 
-    def _all_reduce(self, unit: Unit, layouts: list[Layout], buffer: torch.Tensor,
-                    op: dist.ReduceOp.RedOpType) -> None:
+    def _all_reduce(self, unit: Unit, layouts: list[Layout], buffer: torch.Tensor, op: dist.ReduceOp.RedOpType) -> None:
         """Every reason for a dense all-reduce is one that all replicas share."""
         group, sender, layout = unit.replicas, self._sender, layouts.pop() if layouts else ()
         assert group is not None
@@ -256,8 +273,10 @@ class Replicas:
         """A failure to connect may concern one group of replicas alone, so the first rank of that group must warn."""
         if reason not in self._warned and (self.compress is not None or self.progress is None):
             self._warned.add(reason)
-            if all((in_each_group or unit.shard == 0) and (unit.replicas is None or unit.replicas.rank() == 0)
-                   for unit in self.units):
+            if all(
+                (in_each_group or unit.shard == 0) and (unit.replicas is None or unit.replicas.rank() == 0)
+                for unit in self.units
+            ):
                 output.warn(f"FSDP all-reduces gradients without compression: {reason}.")
 
 
@@ -269,7 +288,8 @@ def _warn_if_unequal(votes: list[agreement.Vote]) -> None:
                 return output.warn(
                     f"FSDP's replicas on ranks {first.rank} and {vote.rank} have different weights and will stay "
                     "unequal, since fully_shard() broadcasts nothing: build the model with the same seed on all ranks, "
-                    "or broadcast its weights before you shard it.")
+                    "or broadcast its weights before you shard it."
+                )
 
 
 def _check_buffer(buffer: torch.Tensor, op: dist.ReduceOp.RedOpType, layout: Layout) -> None:

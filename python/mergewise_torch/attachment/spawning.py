@@ -30,8 +30,13 @@ def send_along(model: nn.Module, depart: Callable[[], Repeat]) -> None:
 def _reduce(model: nn.Module) -> Any:
     reduced = model.__reduce_ex__(4)
     # A process that is a rank itself starts only workers, such as those of a DataLoader.
-    if (model not in _departures or multiprocessing.context.get_spawning_popen() is None or dist.is_initialized()
-            or isinstance(reduced, str) or len(reduced) > 5):
+    if (
+        model not in _departures
+        or multiprocessing.context.get_spawning_popen() is None
+        or dist.is_initialized()
+        or isinstance(reduced, str)
+        or len(reduced) > 5
+    ):
         return reduced
     create, arguments, state, items, entries = (*reduced, None, None, None)[:5]
     return create, arguments, (state, _departures[model]()), items, entries, _arrive

@@ -42,8 +42,9 @@ class Traffic:
         if is_new or (id(ddp), hooks) != self._sized_for:
             sent_as = STATELESS_HOOKS.get(internals.comm_hook_name(ddp))
             self._sized_for = id(ddp), hooks
-            self._dense_bytes = sum(parameter.numel() * (sent_as or parameter.dtype).itemsize
-                                    for parameter in reduced.parameters_of(ddp))
+            self._dense_bytes = sum(
+                parameter.numel() * (sent_as or parameter.dtype).itemsize for parameter in reduced.parameters_of(ddp)
+            )
         self.watch, self._is_counted = ReductionWatch(ddp), False
 
     def count(self, steps: int, lossy_steps: int, bytes_sent: int) -> None:

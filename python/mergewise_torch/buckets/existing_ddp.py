@@ -24,15 +24,21 @@ def ddps_around(module: torch.nn.Module) -> list[DistributedDataParallel]:
     """Returns all live DDPs that hold a parameter of this module. It scans the heap, since nothing links to them."""
     gc.collect()
     ours = {id(parameter) for parameter in module.parameters()}
-    return [ddp for ddp in live_objects(DistributedDataParallel)
-            if getattr(ddp, "reducer", None) is not None and any(id(other) in ours for other in ddp.parameters())]
+    return [
+        ddp
+        for ddp in live_objects(DistributedDataParallel)
+        if getattr(ddp, "reducer", None) is not None and any(id(other) in ours for other in ddp.parameters())
+    ]
 
 
 def arguments_of(ddp: DistributedDataParallel) -> Arguments:
     """Returns the arguments with which a DDP was constructed, leaving out the defaults."""
     apart = {"self", "module", "process_group", "device_mesh", "broadcast_buffers", "forward_sync_buffers", *CAPS}
-    arguments = {name: getattr(ddp, name) for name, argument in SIGNATURE.items()
-                 if name not in apart and getattr(ddp, name, argument.default) != argument.default}
+    arguments = {
+        name: getattr(ddp, name)
+        for name, argument in SIGNATURE.items()
+        if name not in apart and getattr(ddp, name, argument.default) != argument.default
+    }
     if not ddp.broadcast_buffers:
         arguments["forward_sync_buffers" if "forward_sync_buffers" in SIGNATURE else "broadcast_buffers"] = False
     if ddp.process_group is not dist.group.WORLD:
@@ -55,8 +61,9 @@ def buffer_arguments(module: torch.nn.Module, arguments: Arguments, passed: Argu
 
 
 @contextlib.contextmanager
-def suspend_existing_ddp(module: torch.nn.Module, ddps: list[DistributedDataParallel],
-                         snapshot: Snapshot) -> Iterator[dict[int, torch.nn.Parameter]]:
+def suspend_existing_ddp(
+    module: torch.nn.Module, ddps: list[DistributedDataParallel], snapshot: Snapshot
+) -> Iterator[dict[int, torch.nn.Parameter]]:
     """Hides the search's backward passes from the user's DDPs, and from hooks that act on a finished gradient.
 
     A DDP records every backward pass through its parameters, and with a static graph it would never reduce again. So
@@ -84,6 +91,8 @@ def suspend_existing_ddp(module: torch.nn.Module, ddps: list[DistributedDataPara
 
 def _only_without_gradients(forward: Callable[..., object], /, *args: object, **kwargs: object) -> object:
     if torch.is_grad_enabled():
-        raise BucketError("find_buckets: step called your own DistributedDataParallel, so it never called m; expected "
-                          "step(m) to call the m that it is given")
+        raise BucketError(
+            "find_buckets: step called your own DistributedDataParallel, so it never called m; expected "
+            "step(m) to call the m that it is given"
+        )
     return forward(*args, **kwargs)

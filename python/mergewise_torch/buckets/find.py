@@ -36,8 +36,9 @@ COSTS_SHARE = 0.15
 __getattr__ = public_names(__name__, "find_buckets")
 
 
-def search_before_training(model: torch.nn.Module, step: Callable[[torch.nn.Module], object], budget: float,
-                           ddp_arguments: Arguments) -> Arguments:
+def search_before_training(
+    model: torch.nn.Module, step: Callable[[torch.nn.Module], object], budget: float, ddp_arguments: Arguments
+) -> Arguments:
     if isinstance(budget, bool) or not isinstance(budget, int | float) or not 0 <= budget < math.inf:
         raise BucketError(f"find_buckets: budget is {budget!r}, expected a number of seconds, such as 60")
     if not dist.is_available() or not dist.is_initialized():
@@ -57,8 +58,10 @@ def search_before_training(model: torch.nn.Module, step: Callable[[torch.nn.Modu
         with contextlib.ExitStack() as stack:
             stack.enter_context(preserve_random_state(job.gpus))
             snapshot = Snapshot(job.module)
-            fits = ranks.try_and_gather(lambda: stack.enter_context(snapshot) is snapshot,
-                                     lambda error: isinstance(error, MemoryError) or is_out_of_memory(error))
+            fits = ranks.try_and_gather(
+                lambda: stack.enter_context(snapshot) is snapshot,
+                lambda error: isinstance(error, MemoryError) or is_out_of_memory(error),
+            )
             # The ranks agree on an error before they restore the model, since that would wait for a stuck GPU.
             with ranks.raise_on_all_ranks():
                 try:
@@ -74,8 +77,9 @@ def search_before_training(model: torch.nn.Module, step: Callable[[torch.nn.Modu
     return job.arguments_with(caps)
 
 
-def _search(job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: float,
-            end: float) -> tuple[Arguments, str]:
+def _search(
+    job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: float, end: float
+) -> tuple[Arguments, str]:
     """Returns the chosen bucket arguments and the summary that rank 0 prints."""
     result, recorded_ns = ranks.run_on_rank0(lambda: load_result(key, budget)) or (None, 0.0)
     # torch.compile would trace the write detection together with the model.
@@ -85,8 +89,10 @@ def _search(job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: f
         step_ns = probe(job, ranks, sparse, 0).end
         if is_same_step(recorded_ns, step_ns):
             return _with_notes(job, result, f"Measured earlier; to measure again, delete {cache_file(key)}.")
-        job.notes.append(f"The cached answer was not used, since it was for steps of {recorded_ns / 1e6:.1f} ms "
-                         f"without communication, and they now take {step_ns / 1e6:.1f} ms.")
+        job.notes.append(
+            f"The cached answer was not used, since it was for steps of {recorded_ns / 1e6:.1f} ms "
+            f"without communication, and they now take {step_ns / 1e6:.1f} ms."
+        )
     binary = ranks.run_on_rank0(find_binary)
     readiness = probe(job, ranks, sparse, READY_TIMES_SHARE * budget)
     profile = profile_of(job, readiness, all_reduce_costs(job, ranks, COSTS_SHARE * budget), ranks.size)
@@ -109,12 +115,15 @@ def _differences(job: Job) -> list[str]:
         notes.append(f"{what} measured in eval mode; if the training differs, call model.train() first.")
     for ddp in job.others:
         if hook := comm_hook_name(ddp):
-            notes.append(f"Your DDP's communication hook ({hook}) was left out, so these times are without it, and a "
-                         "new DDP needs it registered again.")
+            notes.append(
+                f"Your DDP's communication hook ({hook}) was left out, so these times are without it, and a "
+                "new DDP needs it registered again."
+            )
         missing = [name for name in arguments_of(ddp) if name not in job.arguments]
         if missing and ddp is not job.given:
-            notes.append(f"The model is inside a DDP whose {', '.join(missing)} was left out; to measure with it, "
-                         "pass that DDP.")
+            notes.append(
+                f"The model is inside a DDP whose {', '.join(missing)} was left out; to measure with it, pass that DDP."
+            )
     if job.acts_in_backward:
         notes.append("The hooks that act on finished gradients, such as an optimizer's, were left out.")
     return notes

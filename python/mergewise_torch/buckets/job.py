@@ -24,9 +24,11 @@ class Job(DdpModelInfo):
         self.given = inner if isinstance(inner, DistributedDataParallel) else None
         self._compile = None if self.given is None else compiler
         if self.given is not None:
-            replaced = [*(CAPS if any(arguments.get(name) is not None for name in CAPS) else ()),
-                        *(["process_group"] if "device_mesh" in arguments else ()),
-                        *(["forward_sync_buffers"] if "broadcast_buffers" in arguments else ())]
+            replaced = [
+                *(CAPS if any(arguments.get(name) is not None for name in CAPS) else ()),
+                *(["process_group"] if "device_mesh" in arguments else ()),
+                *(["forward_sync_buffers"] if "broadcast_buffers" in arguments else ()),
+            ]
             own = {name: value for name, value in arguments_of(self.given).items() if name not in replaced}
             arguments = {**own, **arguments}
         super().__init__(model if self.given is None else self.given.module, arguments)
@@ -44,8 +46,12 @@ class Job(DdpModelInfo):
         self._synchronized = False
         # DDP expects sparse gradients for exactly these parameters.
         embeddings = (torch.nn.Embedding, torch.nn.EmbeddingBag)
-        sparse = {id(parameter) for module in self.module.modules() if isinstance(module, embeddings) and module.sparse
-                  for parameter in module.parameters(recurse=False)}
+        sparse = {
+            id(parameter)
+            for module in self.module.modules()
+            if isinstance(module, embeddings) and module.sparse
+            for parameter in module.parameters(recurse=False)
+        }
         self._dense = [name for name, parameter in self.parameters.items() if id(parameter) not in sparse]
 
     def use(self, aliases: dict[int, torch.nn.Parameter]) -> None:
@@ -117,11 +123,15 @@ class Job(DdpModelInfo):
         try:
             self._step(ddp if self._compile is None else self._compile(ddp))
         except StopIteration as error:
-            raise BucketError(f"find_buckets: step ran out of batches on rank {dist.get_rank(self.group)} "
-                              "(StopIteration), since it is called many times: keep one batch and use it in every "
-                              "call") from error
+            raise BucketError(
+                f"find_buckets: step ran out of batches on rank {dist.get_rank(self.group)} "
+                "(StopIteration), since it is called many times: keep one batch and use it in every "
+                "call"
+            ) from error
         except RuntimeError as error:
             if not self.static or "expect_autograd_hooks_" not in str(error):
                 raise
-            raise BucketError("find_buckets: PyTorch cannot combine static_graph=True with a first backward pass under "
-                              "no_sync(): leave out one of the two") from error
+            raise BucketError(
+                "find_buckets: PyTorch cannot combine static_graph=True with a first backward pass under "
+                "no_sync(): leave out one of the two"
+            ) from error

@@ -16,7 +16,8 @@ from mergewise_torch.search.memory import USABLE, free_on_host
 def is_out_of_memory(error: Exception) -> bool:
     """Returns whether an allocation failed. PyTorch has an exception type for that only on GPUs."""
     return type(error).__name__ == "OutOfMemoryError" or (
-        isinstance(error, RuntimeError) and re.search(r"out of memory|can't allocate memory", str(error)) is not None)
+        isinstance(error, RuntimeError) and re.search(r"out of memory|can't allocate memory", str(error)) is not None
+    )
 
 
 def candidates_that_fit(job: Job, ranks: Ranks, wanted: int) -> int:
@@ -29,8 +30,11 @@ def candidates_that_fit(job: Job, ranks: Ranks, wanted: int) -> int:
     copy = job.gradient_bytes
     # The baseline alone needs one DDP's buckets, plus the gradients unless they are views of the buckets.
     own = 1 if job.arguments.get("gradient_as_bucket_view") else 2
-    spare = min(ranks.run_and_gather(
-        lambda: _spare_on_gpu(job, own * copy) if job.gpus else free_on_host() / neighbours - own * copy))
+    spare = min(
+        ranks.run_and_gather(
+            lambda: _spare_on_gpu(job, own * copy) if job.gpus else free_on_host() / neighbours - own * copy
+        )
+    )
     count = int(max(min(wanted, USABLE * spare / max(copy, 1)), 0))
     while count and not _step_fits(job, ranks, 1 + count):
         count -= 1

@@ -17,8 +17,10 @@ from mergewise_torch.search.readiness import Readiness, gradient_stamps, readine
 
 MIN_STEPS = 3
 MAX_STEPS = 25
-NOTHING_REDUCED = ("find_buckets: nothing was reduced in a step on rank {}, since {}; expected step(m) to call the m "
-                   "that it is given, and then backward(), the last time outside no_sync()")
+NOTHING_REDUCED = (
+    "find_buckets: nothing was reduced in a step on rank {}, since {}; expected step(m) to call the m "
+    "that it is given, and then backward(), the last time outside no_sync()"
+)
 
 
 def probe(job: Job, ranks: Ranks, sparse: set[str], seconds: float) -> Readiness:
@@ -65,8 +67,10 @@ def dry_run(job: Job, ranks: Ranks, watched: Callable[[], contextlib.AbstractCon
             raise BucketError(NOTHING_REDUCED.format(ranks.rank, "it never called m"))
         if not stamps:
             raise BucketError(NOTHING_REDUCED.format(ranks.rank, "no parameter got a gradient"))
-        return ([name for name in job.parameters if name not in stamps],
-                [name for name, p in job.parameters.items() if p.grad is not None and p.grad.is_sparse])
+        return (
+            [name for name in job.parameters if name not in stamps],
+            [name for name, p in job.parameters.items() if p.grad is not None and p.grad.is_sparse],
+        )
 
     with contextlib.ExitStack() as stack:
         # If the user already has a DDP, ours needs extra memory, and running out of it only skips the search.
@@ -77,8 +81,10 @@ def dry_run(job: Job, ranks: Ranks, watched: Callable[[], contextlib.AbstractCon
     for rank, (unused, _) in enumerate(reports):
         if unused and not job.finds_unused and not job.static:
             more = f" and {len(unused) - 1} more" if len(unused) > 1 else ""
-            raise BucketError(f"find_buckets: '{unused[0]}'{more} got no gradient on rank {rank}, which DDP rejects: "
-                              "call find_buckets(model, step, find_unused_parameters=True), or freeze what is unused")
+            raise BucketError(
+                f"find_buckets: '{unused[0]}'{more} got no gradient on rank {rank}, which DDP rejects: "
+                "call find_buckets(model, step, find_unused_parameters=True), or freeze what is unused"
+            )
     return {name for _, sparse in reports for name in sparse}
 
 

@@ -25,8 +25,15 @@ MAX_DEPTH = 3
 MAX_ARRAY_BYTES = 64 << 20
 MAX_ITEMS = 100_000
 # An object that holds one of these does I/O or uses threads. That cannot be undone, so the object is not saved.
-LIVE = (io.IOBase, socket.socket, threading.Thread, threading.Condition, threading.Event, type(threading.Lock()),
-        type(threading.RLock()))
+LIVE = (
+    io.IOBase,
+    socket.socket,
+    threading.Thread,
+    threading.Condition,
+    threading.Event,
+    type(threading.Lock()),
+    type(threading.RLock()),
+)
 SCALARS = (str, bytes, int, float, bool, type(None))
 
 
@@ -50,7 +57,8 @@ class Snapshot:
     def __enter__(self) -> "Snapshot":
         # The modules' own attributes are visited first, so that none is mistaken for a helper object's.
         waiting: deque[tuple[object, str, int]] = deque(
-            (module, name, 0) for name, module in self._model.named_modules())
+            (module, name, 0) for name, module in self._model.named_modules()
+        )
         while waiting:
             value, name, depth = waiting.popleft()
             if id(value) not in self._seen:
@@ -103,8 +111,10 @@ class Snapshot:
             contents = _contents(value)
             self._containers.append((value, contents))
             if issubclass(kind, dict):
-                return [(inner, f"{name}.{key}".lstrip(".") if isinstance(key, str) else name, depth)
-                        for key, inner in zip(contents[::2], contents[1::2], strict=True)]
+                return [
+                    (inner, f"{name}.{key}".lstrip(".") if isinstance(key, str) else name, depth)
+                    for key, inner in zip(contents[::2], contents[1::2], strict=True)
+                ]
             return [(inner, name, depth) for inner in contents]
         elif issubclass(kind, tuple):
             return [(inner, name, depth) for inner in value]

@@ -58,8 +58,9 @@ class TensorBackup:
     copied only if watching_writes() sees that they are about to change.
     """
 
-    def __init__(self, written: Iterable[tuple[str, torch.Tensor]],
-                 constant: Iterable[tuple[str, torch.Tensor]]) -> None:
+    def __init__(
+        self, written: Iterable[tuple[str, torch.Tensor]], constant: Iterable[tuple[str, torch.Tensor]]
+    ) -> None:
         self._all = [_SavedTensor(*named) for named in written]
         allowance = ALLOWANCE + sum(bytes_of(kept.data) for kept in self._all)
         for kept in self._all:
@@ -85,8 +86,10 @@ class TensorBackup:
         # Only a changed parameter is an error. Another large tensor may be a workspace of a kernel or a thread.
         lost = [kept.name for kept in self._all if not kept.restore() and isinstance(kept.tensor, torch.nn.Parameter)]
         if lost:
-            raise BucketError(f"find_buckets: step changed '{lost[0]}', which is frozen and was too large to be "
-                              "copied: load it again, and keep its update out of step or make it a buffer")
+            raise BucketError(
+                f"find_buckets: step changed '{lost[0]}', which is frozen and was too large to be "
+                "copied: load it again, and keep its update out of step or make it a buffer"
+            )
 
     def _copy(self, target: torch.Tensor) -> None:
         if address := _address(target):
@@ -102,8 +105,13 @@ class _BeforeWrites(torch.overrides.TorchFunctionMode):
         self._call = call
         self._is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
 
-    def __torch_function__(self, func: Callable[..., object], types: object, args: tuple[object, ...] = (),
-                           kwargs: dict[str, object] | None = None) -> object:
+    def __torch_function__(
+        self,
+        func: Callable[..., object],
+        types: object,
+        args: tuple[object, ...] = (),
+        kwargs: dict[str, object] | None = None,
+    ) -> object:
         kwargs = kwargs or {}
         if not self._is_compiling():
             name = getattr(func, "__name__", "")

@@ -45,7 +45,7 @@ def trial(job: Job, ranks: Ranks, plans: list[Buckets], end: float) -> list[Cand
     if job.compiled:
         block *= 4  # Each block has to compile first.
     count = _affordable_candidates(job, ranks, len(plans) - 1, (warm_up + MIN_ROUNDS * block) * step_ns, end)
-    measured = [Candidate(buckets) for buckets in plans[:1 + count]]
+    measured = [Candidate(buckets) for buckets in plans[: 1 + count]]
     with contextlib.ExitStack() as stack:
         ddps = []
         for candidate in measured:
@@ -62,8 +62,9 @@ def trial(job: Job, ranks: Ranks, plans: list[Buckets], end: float) -> list[Cand
             if rounds == ROUNDS_TO_CHOOSE:
                 for candidate, ddp in turns:
                     candidate.built = built_buckets(ddp)
-                turns[1:] = sorted(turns[1:], key=lambda turn: (turn[0].built == baseline.built,
-                                                                statistics.median(turn[0].step_ns)))
+                turns[1:] = sorted(
+                    turns[1:], key=lambda turn: (turn[0].built == baseline.built, statistics.median(turn[0].step_ns))
+                )
                 measured = [candidate for candidate, _ in turns]
                 del turns[2:]
             overdue = ranks.largest([2 * time.monotonic() - began - end])[0] > 0
@@ -79,8 +80,10 @@ def _affordable_candidates(job: Job, ranks: Ranks, planned: int, candidate_ns: f
     wanted = min(planned, MAX_CANDIDATES if has_time else 1)
     compiling_ns = _compilations(wanted) * job.compile_ns
     if job.compiled and wanted and compiling_ns > left_ns:
-        forecast = (f"the trial compiles the model {_compilations(wanted)} times, "
-                    f"which takes about {math.ceil(compiling_ns / 1e9)} s")
+        forecast = (
+            f"the trial compiles the model {_compilations(wanted)} times, "
+            f"which takes about {math.ceil(compiling_ns / 1e9)} s"
+        )
         if compiling_ns > left_ns + MAX_OVERRUN_NS:
             enough = math.ceil((1.5 * compiling_ns + (1 + wanted) * candidate_ns) / 1e9)
             raise TrialSkipped(f"{forecast} and far exceeds the budget; to run it, pass budget={enough}")

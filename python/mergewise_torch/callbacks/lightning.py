@@ -32,8 +32,9 @@ class TuneCallback(lightning.Callback):  # type: ignore[misc]
         self._directory, self._arguments = Path(directory), arguments
         self._loaded_steps: int | None = None
 
-    def on_load_checkpoint(self, trainer: lightning.Trainer, module: lightning.LightningModule,
-                           checkpoint: dict[str, Any]) -> None:
+    def on_load_checkpoint(
+        self, trainer: lightning.Trainer, module: lightning.LightningModule, checkpoint: dict[str, Any]
+    ) -> None:
         self._loaded_steps = checkpoint.get(STEPS_KEY)
 
     def on_train_start(self, trainer: lightning.Trainer, module: lightning.LightningModule) -> None:
@@ -41,11 +42,14 @@ class TuneCallback(lightning.Callback):  # type: ignore[misc]
         # The finders of learning rate and batch size restore a checkpoint that was saved before tune() was called.
         resumes = trainer.ckpt_path and (steps is not None or trainer.global_step > 0)
         self.tuning = self._call(
-            module, scaler=getattr(trainer.precision_plugin, "scaler", None),
-            **{"resume": self._checkpoint(trainer, steps) if resumes else None, **self._arguments})
+            module,
+            scaler=getattr(trainer.precision_plugin, "scaler", None),
+            **{"resume": self._checkpoint(trainer, steps) if resumes else None, **self._arguments},
+        )
 
-    def on_save_checkpoint(self, trainer: lightning.Trainer, module: lightning.LightningModule,
-                           checkpoint: dict[str, Any]) -> None:
+    def on_save_checkpoint(
+        self, trainer: lightning.Trainer, module: lightning.LightningModule, checkpoint: dict[str, Any]
+    ) -> None:
         if self.tuning is not None:
             checkpoint[STEPS_KEY] = self.tuning.steps
             self.tuning.save(self._checkpoint(trainer, checkpoint[STEPS_KEY]))

@@ -36,15 +36,26 @@ class TuneCallback(transformers.TrainerCallback):  # type: ignore[misc]
             if hasattr(trainer, name):
                 setattr(trainer, name, partial(wrapper, getattr(trainer, name)))
 
-    def on_train_begin(self, args: transformers.TrainingArguments, state: transformers.TrainerState,
-                       control: transformers.TrainerControl, **_: object) -> None:
+    def on_train_begin(
+        self,
+        args: transformers.TrainingArguments,
+        state: transformers.TrainerState,
+        control: transformers.TrainerControl,
+        **_: object,
+    ) -> None:
         resume = self._loaded or (self._checkpoint(args, state) if state.global_step > 0 else None)
         self._loaded = self._saved_step = None
-        self.tuning = self._call(self._trainer.model, scaler=self._trainer.accelerator.scaler,
-                                 **{"resume": resume, **self._arguments})
+        self.tuning = self._call(
+            self._trainer.model, scaler=self._trainer.accelerator.scaler, **{"resume": resume, **self._arguments}
+        )
 
-    def on_save(self, args: transformers.TrainingArguments, state: transformers.TrainerState,
-                control: transformers.TrainerControl, **_: object) -> None:
+    def on_save(
+        self,
+        args: transformers.TrainingArguments,
+        state: transformers.TrainerState,
+        control: transformers.TrainerControl,
+        **_: object,
+    ) -> None:
         if self.tuning is not None and self._saved_step != state.global_step:
             self.tuning.save(self._checkpoint(args, state))
 

@@ -11,5 +11,12 @@ from mergewise_torch.errors import CompressionError
 from mergewise_torch.moved import public_names
 
 __getattr__ = public_names(__name__, "compression")
-__all__ = ["Codec", "CompressionError", "CompressionState", "Settings", "compression", "compression_hook",
-           "settings_of"]  # noqa: F822
+__all__ = [
+    "Codec",
+    "CompressionError",
+    "CompressionState",
+    "Settings",
+    "compression",
+    "compression_hook",
+    "settings_of",
+]  # noqa: F822

@@ -28,9 +28,16 @@ VOTES = ("signsgd", "signum")
 __getattr__ = public_names(__name__, "compression")
 
 
-def make_hook(model: torch.nn.Module, spec: str, process_group: dist.ProcessGroup | None,
-              scaler: torch.amp.GradScaler | None, start: int, apart: bool, as_optimizer: bool,
-              options: dict[str, object]) -> CompressionState:
+def make_hook(
+    model: torch.nn.Module,
+    spec: str,
+    process_group: dist.ProcessGroup | None,
+    scaler: torch.amp.GradScaler | None,
+    start: int,
+    apart: bool,
+    as_optimizer: bool,
+    options: dict[str, object],
+) -> CompressionState:
     if not isinstance(model, torch.nn.Module):
         raise TypeError(f"the model is a {type(model).__name__}, expected a torch.nn.Module")
     settings = settings_of(spec, apart=apart, **options)
@@ -47,15 +54,22 @@ def make_hook(model: torch.nn.Module, spec: str, process_group: dist.ProcessGrou
     return new_state(model, parameters, wrappers, settings, scaler, start)
 
 
-def new_state(model: torch.nn.Module, parameters: Parameters, wrappers: Wrappers, settings: Settings,
-              scaler: torch.amp.GradScaler | None, start: int) -> CompressionState:
+def new_state(
+    model: torch.nn.Module,
+    parameters: Parameters,
+    wrappers: Wrappers,
+    settings: Settings,
+    scaler: torch.amp.GradScaler | None,
+    start: int,
+) -> CompressionState:
     """Returns the state for a compressor, whose caveats it gives as warnings. It starts no collective."""
     group = wrappers.likely_group()
     if settings.id == "none":
         return CompressionState(parameters, settings, wrappers, start)
     if settings.id == "bf16" and torch.__version__ < "2.1" and dist.get_backend(group) == "gloo":
-        raise ValueError(f"Gloo cannot all-reduce bf16 in PyTorch {torch.__version__}: use 'fp16', or PyTorch 2.1 or "
-                         "later")
+        raise ValueError(
+            f"Gloo cannot all-reduce bf16 in PyTorch {torch.__version__}: use 'fp16', or PyTorch 2.1 or later"
+        )
     trained = [parameter for parameter in parameters.trained if parameter.dtype in COMPRESSED_TYPES]
     for device in {parameter.device for parameter in trained}:
         (has_kernels if settings.bits else library.check_device)(device)  # The first tells the user if there are none.
@@ -65,8 +79,11 @@ def new_state(model: torch.nn.Module, parameters: Parameters, wrappers: Wrappers
     else:
         codec = Codec(settings, [parameter.shape for parameter in trained], dist.get_world_size(group))
         _warn_if_no_smaller(codec)
-        state = (FeedbackState(model, parameters, settings, wrappers, start, codec.state_floats, scaler)
-                 if codec.state_floats else CompressionState(parameters, settings, wrappers, start))
+        state = (
+            FeedbackState(model, parameters, settings, wrappers, start, codec.state_floats, scaler)
+            if codec.state_floats
+            else CompressionState(parameters, settings, wrappers, start)
+        )
     state.self_checks.append(SelfCheck(settings, trained))
     return state
 
@@ -92,10 +109,13 @@ def check_votes(settings: Settings, as_optimizer: bool, scaler: torch.amp.GradSc
         raise ValueError(
             f"'{settings.id}' is an optimizer, not a drop-in: every gradient becomes 1 or -1, so it needs plain SGD "
             "without momentum or clipping, at about a hundredth of the usual learning rate; pass as_optimizer=True "
-            "if the training is set up so, or use ef_signsgd or onebit")
+            "if the training is set up so, or use ef_signsgd or onebit"
+        )
     if scaler is not None:
-        raise ValueError(f"'{settings.id}' returns 1 or -1 whatever the loss scale is, and the GradScaler would "
-                         "divide that by the scale: train without a scaler, or use ef_signsgd or onebit")
+        raise ValueError(
+            f"'{settings.id}' returns 1 or -1 whatever the loss scale is, and the GradScaler would "
+            "divide that by the scale: train without a scaler, or use ef_signsgd or onebit"
+        )
 
 
 def checked_group(group: object) -> dist.ProcessGroup | None:
@@ -113,6 +133,8 @@ def _warn_if_no_smaller(codec: Codec) -> None:
     reduced = 2 * (ranks - 1) / ranks
     sent, fp16 = message * (ranks - 1 if codec.summed_as is None else reduced), 2 * codec.elements * reduced
     if sent >= fp16:
-        warnings.warn(f"with {ranks} ranks, '{settings.text}' sends {sent:.0f} bytes per rank and step, which is no "
-                      f"less than the {fp16:.0f} of fp16: use 'int8', whose bytes do not grow with the ranks",
-                      stacklevel=5)
+        warnings.warn(
+            f"with {ranks} ranks, '{settings.text}' sends {sent:.0f} bytes per rank and step, which is no "
+            f"less than the {fp16:.0f} of fp16: use 'int8', whose bytes do not grow with the ranks",
+            stacklevel=5,
+        )

@@ -30,8 +30,10 @@ def accelerate_file(registered: object, label: str) -> Path | None:
     Accelerate calls state_dict() on all ranks, but stores only the first rank's.
     """
     for frame in _frames():
-        if (frame.f_globals.get("__name__") == "accelerate.checkpointing"
-                and frame.f_code.co_name in ("save_custom_state", "load_custom_state")):
+        if frame.f_globals.get("__name__") == "accelerate.checkpointing" and frame.f_code.co_name in (
+            "save_custom_state",
+            "load_custom_state",
+        ):
             arguments = frame.f_locals
             if arguments.get("obj") is registered and {"path", "index"} <= arguments.keys():
                 return Path(arguments["path"]) / f"mergewise-{label}{arguments['index']}-rank{dist.get_rank()}.pt"

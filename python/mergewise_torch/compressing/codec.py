@@ -26,8 +26,16 @@ class Codec:
     random draws. Codecs that never compress at the same time can share one `scratch`.
     """
 
-    def __init__(self, settings: Settings | str, shapes: Sequence[Sequence[int]], ranks: int, *, first_id: int = 0,
-                 device: torch.device | str = "cpu", scratch: SharedScratch | None = None) -> None:
+    def __init__(
+        self,
+        settings: Settings | str,
+        shapes: Sequence[Sequence[int]],
+        ranks: int,
+        *,
+        first_id: int = 0,
+        device: torch.device | str = "cpu",
+        scratch: SharedScratch | None = None,
+    ) -> None:
         self.settings = settings_of(settings) if isinstance(settings, str) else settings
         sizes = [math.prod(shape) for shape in shapes]
         if any(length < 0 for shape in shapes for length in shape):
@@ -41,9 +49,16 @@ class Codec:
         elif self.device.type == "cpu":
             self.device = torch.device("cpu")  # Tensors on the CPU have no index.
         self._handle = ctypes.c_void_p()
-        self._library.mw_open(self.settings.complete.encode(), ranks, first_id, len(sizes),
-                              (ctypes.c_uint64 * len(sizes))(*sizes), bytes(len(shape) == 1 for shape in shapes),
-                              self.settings.apart, ctypes.byref(self._handle))
+        self._library.mw_open(
+            self.settings.complete.encode(),
+            ranks,
+            first_id,
+            len(sizes),
+            (ctypes.c_uint64 * len(sizes))(*sizes),
+            bytes(len(shape) == 1 for shape in shapes),
+            self.settings.apart,
+            ctypes.byref(self._handle),
+        )
         # At exit, a thread of the process group may still be decompressing.
         weakref.finalize(self, self._library.mw_close, self._handle).atexit = False
         first = self._format(0)
@@ -75,15 +90,18 @@ class Codec:
         """Allocates the scratch memory for the current stream now, which the first compress() would do otherwise."""
         self._run(lambda *_: None, library.Call(), self.shared_scratch_bytes)
 
-    def compress(self, gradient: torch.Tensor, memory: torch.Tensor, message: torch.Tensor, *, rank: int,
-                 iteration: int) -> None:
+    def compress(
+        self, gradient: torch.Tensor, memory: torch.Tensor, message: torch.Tensor, *, rank: int, iteration: int
+    ) -> None:
         """Writes `message` and updates `memory`. The gradient stays as it is."""
         require_within(("the rank", rank, 0, self.ranks))
         call = library.Call(
             values=checked_pointer("gradient", gradient, torch.float32, self.elements, self.device),
             state=checked_pointer("memory", memory, torch.float32, self.state_floats * self.elements, self.device),
             messages=checked_pointer("message", message, torch.uint8, self.message_bytes(iteration), self.device),
-            iteration=iteration, rank=rank)
+            iteration=iteration,
+            rank=rank,
+        )
         self._run(self._library.mw_compress, call, self.shared_scratch_bytes)
 
     def decompress(self, received: torch.Tensor, mean: torch.Tensor, *, iteration: int) -> None:
@@ -92,9 +110,11 @@ class Codec:
         If any rank's gradient was not finite, the whole mean is NaN.
         """
         size = self.message_bytes(iteration) * (self.ranks if self.summed_as is None else 1)
-        call = library.Call(values=checked_pointer("mean", mean, torch.float32, self.elements, self.device),
-                            messages=checked_pointer("received messages", received, torch.uint8, size, self.device),
-                            iteration=iteration)
+        call = library.Call(
+            values=checked_pointer("mean", mean, torch.float32, self.elements, self.device),
+            messages=checked_pointer("received messages", received, torch.uint8, size, self.device),
+            iteration=iteration,
+        )
         self._run(self._library.mw_decompress, call)
 
     def _format(self, iteration: int) -> library.Format:
@@ -120,20 +140,24 @@ class Codec:
             # A copy from pageable memory could make the host wait for the stream.
             layout = torch.empty(sizes.layout_bytes, dtype=torch.uint8, device="cpu", pin_memory=True)
             ctypes.memmove(layout.data_ptr(), self._library.mw_layout(self._handle), sizes.layout_bytes)
-            scratch[:sizes.layout_bytes].copy_(layout, non_blocking=True)
+            scratch[: sizes.layout_bytes].copy_(layout, non_blocking=True)
         return scratch
 
 
-def carry_over(state: torch.Tensor, copy: torch.Tensor, finite: torch.Tensor | None,
-               ratio: torch.Tensor | None) -> None:
+def carry_over(
+    state: torch.Tensor, copy: torch.Tensor, finite: torch.Tensor | None, ratio: torch.Tensor | None
+) -> None:
     """Prepares flat error-feedback state for a step under a loss scale, in one pass.
 
     The state is restored from `copy` if the scalar `finite` is false, and is multiplied by the scalar `ratio`. `copy`
     receives the result, made finite as by nan_to_num().
     """
     device, floats = state.device, state.numel()
-    carry = library.Carry(state=checked_pointer("state", state, torch.float32, floats, device),
-                          copy=checked_pointer("copy", copy, torch.float32, floats, device), floats=floats,
-                          finite=None if finite is None else checked_pointer("flag", finite, torch.bool, 1, device),
-                          ratio=None if ratio is None else checked_pointer("ratio", ratio, torch.float32, 1, device))
+    carry = library.Carry(
+        state=checked_pointer("state", state, torch.float32, floats, device),
+        copy=checked_pointer("copy", copy, torch.float32, floats, device),
+        floats=floats,
+        finite=None if finite is None else checked_pointer("flag", finite, torch.bool, 1, device),
+        ratio=None if ratio is None else checked_pointer("ratio", ratio, torch.float32, 1, device),
+    )
     launch(library.load(device.type).mw_carry_over, device, carry)

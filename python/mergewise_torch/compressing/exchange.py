@@ -45,8 +45,9 @@ class Exchange:
 
         return self._after(dist.all_reduce(buffer, group=group, async_op=True), buffer.device, arrived)
 
-    def _after(self, work: dist.Work, device: torch.device,
-               arrived: Callable[..., torch.Tensor]) -> Future[torch.Tensor]:
+    def _after(
+        self, work: dist.Work, device: torch.device, arrived: Callable[..., torch.Tensor]
+    ) -> Future[torch.Tensor]:
         shutdown.wait_at_exit_for(arrived)
         future = streams.after(work, device, arrived)
         if device.type == "cpu":
@@ -91,8 +92,11 @@ class CompressedExchange(Exchange):
             return self._checked(buffer if values is buffer else buffer.copy_(values))
 
         self.bytes_sent = internals.bytes_of(self._message)
-        work = (start_all_gather(received, self._message, group) if summed_as is None else
-                dist.all_reduce(self._message.view(summed_as), group=group, async_op=True))
+        work = (
+            start_all_gather(received, self._message, group)
+            if summed_as is None
+            else dist.all_reduce(self._message.view(summed_as), group=group, async_op=True)
+        )
         return self._after(work, buffer.device, arrived)
 
     def _fit_messages(self, iteration: int) -> None:

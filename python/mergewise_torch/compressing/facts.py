@@ -15,8 +15,10 @@ CHECKSUM = "the checksum of the starting weights"
 VERSION = "the version of the kernels"
 UNSCALED = "the use of clip together with scaler"
 LOAD_ON_ALL = "call load_state_dict() on all ranks, each with its own state of the same step"
-REMEDIES = {**dict.fromkeys((STEPS, LOSSY_STEPS, BUCKETS, CHECKSUM), LOAD_ON_ALL),
-            VERSION: "install the same release of mergewise on all hosts"}
+REMEDIES = {
+    **dict.fromkeys((STEPS, LOSSY_STEPS, BUCKETS, CHECKSUM), LOAD_ON_ALL),
+    VERSION: "install the same release of mergewise on all hosts",
+}
 
 
 def facts_of(settings: Settings, ranks: int) -> Facts:
@@ -46,6 +48,8 @@ def explained(error: Disagreement) -> str:
         remedy = REMEDIES.get(error.fact, "pass the same value on all ranks")
         return f"the ranks' compression hooks differ, as {error}: {remedy}"
     if isinstance(error, RankAbsent):
-        return (f"rank {error.reporter} loaded a compression state during the training, but not all ranks came to the "
-                f"next step with one within half of the process group's timeout: {LOAD_ON_ALL}")
+        return (
+            f"rank {error.reporter} loaded a compression state during the training, but not all ranks came to the "
+            f"next step with one within half of the process group's timeout: {LOAD_ON_ALL}"
+        )
     return f"on rank {error.rank}, {error}" if isinstance(error, RankFailed) else str(error)

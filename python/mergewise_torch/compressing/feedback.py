@@ -24,8 +24,9 @@ from mergewise_torch.ranks.agreement import Facts
 
 
 class FeedbackExchange(CompressedExchange):
-    def __init__(self, codec: Codec, dtype: torch.dtype, rank: int, residuals: Residuals, parameters: Parameters,
-                 names: Names) -> None:
+    def __init__(
+        self, codec: Codec, dtype: torch.dtype, rank: int, residuals: Residuals, parameters: Parameters, names: Names
+    ) -> None:
         super().__init__(codec, dtype, rank)
         self._residuals, self._used = residuals, parameters.used
         residuals.gather(names, self._memory)
@@ -63,7 +64,7 @@ class FeedbackExchange(CompressedExchange):
     def _hide_residual(self, name: str, values: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor, torch.Tensor]:
         """Makes this rank send zeros for a parameter that it did not use. DDP drops the mean if no rank used it."""
         begin, end = self._ranges[name]
-        memory = self._memory[self._codec.state_floats * begin:self._codec.state_floats * end]
+        memory = self._memory[self._codec.state_floats * begin : self._codec.state_floats * end]
         kept = self._room_for(name).copy_(memory)
         # The parameter may still have a gradient, from an earlier step or set by hand.
         unused = torch.linalg.vector_norm(values[begin:end], math.inf) == 0
@@ -72,8 +73,16 @@ class FeedbackExchange(CompressedExchange):
 
 
 class FeedbackState(CompressionState):
-    def __init__(self, model: torch.nn.Module, parameters: Parameters, settings: Settings, wrappers: Wrappers,
-                 start: int, floats: int, scaler: torch.amp.GradScaler | None) -> None:
+    def __init__(
+        self,
+        model: torch.nn.Module,
+        parameters: Parameters,
+        settings: Settings,
+        wrappers: Wrappers,
+        start: int,
+        floats: int,
+        scaler: torch.amp.GradScaler | None,
+    ) -> None:
         super().__init__(parameters, settings, wrappers, start)
         # The limit of dgc's clipping is a constant of the kernel, and meant for unscaled gradients.
         self._residuals = Residuals(parameters, floats, scaler, unscaled=float(settings.option("clip", "0")) > 0)
@@ -120,14 +129,18 @@ class FeedbackState(CompressionState):
         is_template = callers.wants_a_template()
         if not is_template:
             self._updates.warn_if_ahead()
-        residuals = {name: view.to("cpu", copy=True, memory_format=torch.contiguous_format)
-                     for name, view in self._residuals.views.items() if not is_template}
+        residuals = {
+            name: view.to("cpu", copy=True, memory_format=torch.contiguous_format)
+            for name, view in self._residuals.views.items()
+            if not is_template
+        }
         return {**super()._saved(), "scale": self._residuals.unit(), "residuals": residuals}
 
     def _load_residuals(self, state: Mapping[str, Any], drops: bool) -> None:
         if not drops:
-            state_dict.check_residuals(state, self.settings, self.rank, self.ranks, self._parameters,
-                                       self._residuals.floats)
+            state_dict.check_residuals(
+                state, self.settings, self.rank, self.ranks, self._parameters, self._residuals.floats
+            )
         self._residuals.replace({} if drops else dict(state["residuals"]), state["scale"])
         self._updates.forget()
 
@@ -154,8 +167,13 @@ class FeedbackState(CompressionState):
         return future
 
     def _new_exchange(self, names: Names, dtype: torch.dtype, device: torch.device, first_id: int | None) -> Exchange:
-        exchange = Exchange() if first_id is None else FeedbackExchange(
-            self._new_codec(names, device, first_id), dtype, self.rank, self._residuals, self._parameters, names)
+        exchange = (
+            Exchange()
+            if first_id is None
+            else FeedbackExchange(
+                self._new_codec(names, device, first_id), dtype, self.rank, self._residuals, self._parameters, names
+            )
+        )
         if self._residuals.rolls_back:
             exchange.finite = torch.ones((), dtype=torch.bool, device=device)
         return exchange

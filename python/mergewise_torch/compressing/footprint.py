@@ -23,8 +23,14 @@ class HookBytes:
     peak: int  # in the self-check, in a first step with provisional buckets, or while the buckets change
 
 
-def hook_bytes(settings: Settings, buckets: Sequence[Sequence[torch.nn.Parameter]], ranks: int, *, scaled: bool,
-               topology: Topology | None = None) -> HookBytes:
+def hook_bytes(
+    settings: Settings,
+    buckets: Sequence[Sequence[torch.nn.Parameter]],
+    ranks: int,
+    *,
+    scaled: bool,
+    topology: Topology | None = None,
+) -> HookBytes:
     """`buckets` has the parameters of each bucket, and `scaled` says whether the hook has a GradScaler.
 
     `topology` is that of int8 or int4, by default flat. Neither the temporary tensors of their version in PyTorch
@@ -55,8 +61,9 @@ def _by_kind(parameters: Sequence[torch.nn.Parameter]) -> list[list[torch.nn.Par
     return list(kinds.values())
 
 
-def _own_and_shared(settings: Settings, buckets: list[list[torch.nn.Parameter]], ranks: int,
-                    scaled: bool) -> tuple[int, int]:
+def _own_and_shared(
+    settings: Settings, buckets: list[list[torch.nn.Parameter]], ranks: int, scaled: bool
+) -> tuple[int, int]:
     """Returns the bytes that belong to the buckets, and those of the scratch that they share."""
     sizes: list[int] = []
     shared: dict[torch.device, int] = {}
@@ -75,8 +82,13 @@ def _own_and_shared(settings: Settings, buckets: list[list[torch.nn.Parameter]],
 
 
 def _quantized_bytes(bits: int, buckets: list[list[torch.nn.Parameter]], topology: Topology) -> int:
-    return sum(_rounded(size) for bucket in buckets for size in buffer_bytes(
-        Layout(bits, [parameter.numel() for parameter in bucket], topology.ranks), topology, bucket[0].dtype))
+    return sum(
+        _rounded(size)
+        for bucket in buckets
+        for size in buffer_bytes(
+            Layout(bits, [parameter.numel() for parameter in bucket], topology.ranks), topology, bucket[0].dtype
+        )
+    )
 
 
 def _rounded(size: int) -> int:

@@ -31,15 +31,21 @@ class Parameters:
     @property
     def trained(self) -> list[torch.nn.Parameter]:
         """It includes those that have been frozen since this object was made, because DDP still reduces them."""
-        return [parameter for name, parameter in self.by_name.items()
-                if parameter.requires_grad or name in self._once_trained]
+        return [
+            parameter
+            for name, parameter in self.by_name.items()
+            if parameter.requires_grad or name in self._once_trained
+        ]
 
     def watch(self) -> None:
         """Keeps `used` up to date while this object lives. Neither pickle nor deepcopy takes a tensor's hooks along."""
         if not self._handles:
             with reduced.thawed(self.trained):
-                self._handles += [parameter.register_hook(partial(_note_use, self.used, self.before_gradient, name))
-                                  for name, parameter in self.by_name.items() if parameter.requires_grad]
+                self._handles += [
+                    parameter.register_hook(partial(_note_use, self.used, self.before_gradient, name))
+                    for name, parameter in self.by_name.items()
+                    if parameter.requires_grad
+                ]
 
     def stop_watching(self) -> None:
         _remove(self._handles)
@@ -56,12 +62,13 @@ class Parameters:
         try:
             return tuple(map(self._names.__getitem__, map(id, parameters)))
         except KeyError:
-            raise ValueError("DDP has a parameter that the model did not have when the hook was made: "
-                             "make it with the finished model that this DDP wraps") from None
+            raise ValueError(
+                "DDP has a parameter that the model did not have when the hook was made: "
+                "make it with the finished model that this DDP wraps"
+            ) from None
 
     def sizes(self, names: Names) -> list[int]:
-        """Returns the number of bucket elements of each parameter. A bucket stores a complex number as two real ones.
-        """
+        """Returns the number of bucket elements of each parameter. A bucket stores a complex number as two real ones."""
         return [self.by_name[name].numel() * (2 if self.by_name[name].is_complex() else 1) for name in names]
 
 
@@ -84,8 +91,12 @@ def _is_dense(tensor: torch.Tensor) -> bool:
 
 
 @internals.uncompiled
-def _note_use(used: dict[str, None], before_gradient: list[weakref.WeakMethod[Callable[[], None]]], name: str,
-              gradient: torch.Tensor | None) -> None:
+def _note_use(
+    used: dict[str, None],
+    before_gradient: list[weakref.WeakMethod[Callable[[], None]]],
+    name: str,
+    gradient: torch.Tensor | None,
+) -> None:
     for reference in before_gradient:
         if (method := reference()) is not None:
             method()

@@ -20,8 +20,9 @@ def completed(text: str, no_library: CompressionError) -> str:
     """
     compressor, *assignments = text.split(",")
     if compressor not in OPTIONS:
-        raise CompressionError(f"only 'int8' and 'int4' work without the C library, and not {compressor!r}: "
-                               f"{no_library}")
+        raise CompressionError(
+            f"only 'int8' and 'int4' work without the C library, and not {compressor!r}: {no_library}"
+        )
     known, given = OPTIONS[compressor], {}
     for assignment in assignments:
         name, equals, value = assignment.partition("=")
@@ -31,8 +32,10 @@ def completed(text: str, no_library: CompressionError) -> str:
     values = {name: words[0] for name, words in known.items()}
     for name, value in given.items():
         if name not in known:
-            raise ValueError(f"compressor '{compressor}': unknown option '{name}'"
-                             + (f". Valid: {', '.join(known)}" if known else ", none is known here"))
+            raise ValueError(
+                f"compressor '{compressor}': unknown option '{name}'"
+                + (f". Valid: {', '.join(known)}" if known else ", none is known here")
+            )
         if _as_id(value) in known[name]:
             values[name] = _as_id(value)
         elif name == "seed" and (seed := _seed_in(value)) is not None:

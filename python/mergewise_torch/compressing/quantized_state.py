@@ -51,9 +51,11 @@ class QuantizedState(CompressionState):
         self._look_for_group()
         state_dict.check_format(state)
         if not drop_residuals and state["compressor"].partition(",")[0] != self.settings.id:
-            raise ValueError(f"the state was saved with the compressor '{state['compressor']}', but this is "
-                             f"'{self.settings.complete}': use the same one, or pass drop_residuals=True to keep only "
-                             "its counters")
+            raise ValueError(
+                f"the state was saved with the compressor '{state['compressor']}', but this is "
+                f"'{self.settings.complete}': use the same one, or pass drop_residuals=True to keep only "
+                "its counters"
+            )
         self._restore(state)
         first_checksum = next((peers.checksum for peers in self._peers.values()), None)
         self._checksum = first_checksum if state.get("checksum") is None else state["checksum"]
@@ -61,8 +63,9 @@ class QuantizedState(CompressionState):
     def keep_buckets(self) -> None:
         """Only an uncompressed all-reduce depends on the buckets, by the order in which it adds."""
         if self.steps < self.start or not all(
-                self._is_compressible(self._parameters.names_of([parameter]), parameter.dtype, parameter.layout)
-                for parameter in self._parameters.trained):
+            self._is_compressible(self._parameters.names_of([parameter]), parameter.dtype, parameter.layout)
+            for parameter in self._parameters.trained
+        ):
             super().keep_buckets()
 
     def close(self) -> None:
@@ -78,8 +81,9 @@ class QuantizedState(CompressionState):
     def _peers_on(self, device: torch.device) -> Peers:
         """It is a collective when a device is new."""
         if device not in self._peers:
-            peers = self._peers[device] = Peers(self._group, device, self.settings.option("topology"),
-                                                checksum=checksum_of(self._parameters.trained))
+            peers = self._peers[device] = Peers(
+                self._group, device, self.settings.option("topology"), checksum=checksum_of(self._parameters.trained)
+            )
             self.topology = peers.topology.name
             if self._checksum is None:
                 self._checksum = peers.checksum
@@ -88,6 +92,11 @@ class QuantizedState(CompressionState):
     def _new_exchange(self, names: Names, dtype: torch.dtype, device: torch.device, first_id: int | None) -> Exchange:
         if first_id is None:
             return Exchange()
-        all_reduce = QuantizedAllReduce(self._peers_on(device), self.settings.bits, self._parameters.sizes(names),
-                                        [self._parameters.indices[name] for name in names], dtype)
+        all_reduce = QuantizedAllReduce(
+            self._peers_on(device),
+            self.settings.bits,
+            self._parameters.sizes(names),
+            [self._parameters.indices[name] for name in names],
+            dtype,
+        )
         return QuantizedExchange(all_reduce, seed_of(self.settings.option("seed"), self._checksum or 0))

@@ -31,8 +31,9 @@ class Residuals:
     `scale`.
     """
 
-    def __init__(self, parameters: Parameters, floats: int, scaler: torch.amp.GradScaler | None,
-                 unscaled: bool) -> None:
+    def __init__(
+        self, parameters: Parameters, floats: int, scaler: torch.amp.GradScaler | None, unscaled: bool
+    ) -> None:
         self.floats = floats
         self.unscaled = unscaled and scaler is not None
         self.rolls_back = scaler is not None
@@ -91,8 +92,12 @@ class Residuals:
         for block in self._distinct_blocks():
             assert block.before is not None
             device = block.values.device
-            carry_over(block.values, block.before, _scalar_on(device, finite, torch.bool),
-                       _scalar_on(device, ratio, torch.float32))
+            carry_over(
+                block.values,
+                block.before,
+                _scalar_on(device, finite, torch.bool),
+                _scalar_on(device, ratio, torch.float32),
+            )
 
     def take(self) -> dict[str, torch.Tensor]:
         """Returns the residuals, multiplied by the current loss scale, and forgets them."""

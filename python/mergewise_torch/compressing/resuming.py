@@ -32,9 +32,16 @@ class Resumption:
     with the `later_caps` in MiB after this step, unless these are None.
     """
 
-    def __init__(self, parameters: Parameters, group: dist.ProcessGroup, buckets: list[Names], steps: int,
-                 first_buckets: dict[int, list[Names]], ddps: list[DistributedDataParallel],
-                 later_caps: list[float] | None) -> None:
+    def __init__(
+        self,
+        parameters: Parameters,
+        group: dist.ProcessGroup,
+        buckets: list[Names],
+        steps: int,
+        first_buckets: dict[int, list[Names]],
+        ddps: list[DistributedDataParallel],
+        later_caps: list[float] | None,
+    ) -> None:
         self.buckets, self._later_caps = buckets, later_caps
         self._parameters, self._group, self._saved_steps = parameters, group, steps
         # An earlier wrapper of the same model may still be around. It has rebuilt its buckets if it has trained.
@@ -62,7 +69,7 @@ class Resumption:
     def must_wait(self, names: Names, index: int, step: int) -> bool:
         if step < self._provisional_steps:
             return False  # An uninterrupted training has the provisional buckets here too.
-        return self._predicts or bool(self._waiting) or self.buckets[index:index + 1] != [names]
+        return self._predicts or bool(self._waiting) or self.buckets[index : index + 1] != [names]
 
     def completes_static_graph(self, seen: set[str]) -> bool:
         """Whether no more buckets are to come, which DDP does not say in a static graph's first step."""
@@ -86,8 +93,10 @@ class Resumption:
         pieces = self._pieces(handed_over)
         if self._predicts:
             self.buckets = self._rebuilt_buckets(pieces)
-        means = [(names, send(names, _joined([pieces[name] for name in names])))
-                 for names in self._regrouped(handed_over, pieces)]
+        means = [
+            (names, send(names, _joined([pieces[name] for name in names])))
+            for names in self._regrouped(handed_over, pieces)
+        ]
         for names, future in means:
             mean = future.wait()  # On CUDA only the current stream waits.
             if mean.is_sparse:
@@ -106,8 +115,13 @@ class Resumption:
         return [] if self._predicts else [(names, pieces[names[0]]) for names in self._regrouped(handed_over, pieces)]
 
     def _pieces(self, handed_over: list[Message]) -> dict[str, torch.Tensor]:
-        return {name: piece for names, buffer in handed_over for name, piece in zip(
-            names, [buffer] if buffer.is_sparse else buffer.split(self._parameters.sizes(names)), strict=True)}
+        return {
+            name: piece
+            for names, buffer in handed_over
+            for name, piece in zip(
+                names, [buffer] if buffer.is_sparse else buffer.split(self._parameters.sizes(names)), strict=True
+            )
+        }
 
     def _regrouped(self, handed_over: list[Message], pieces: dict[str, torch.Tensor]) -> list[Names]:
         buckets = [names for names in self.buckets if _fit_together(names, pieces)]
@@ -122,8 +136,12 @@ class Resumption:
         assert ddp is not None
         order = [name for name in self._parameters.by_name if name in pieces and name not in used]
         order += [name for name in used if name in pieces]
-        indices = internals.buckets_after_rebuild(ddp, [self._parameters.by_name[name] for name in order],
-                                                  [pieces[name].is_sparse for name in order], self._later_caps or [])
+        indices = internals.buckets_after_rebuild(
+            ddp,
+            [self._parameters.by_name[name] for name in order],
+            [pieces[name].is_sparse for name in order],
+            self._later_caps or [],
+        )
         buckets = [[tuple(order[index] for index in bucket) for bucket in indices]]
         first = dist.get_global_rank(self._group, 0)
         dist.broadcast_object_list(buckets, first, group=self._group, device=pieces[order[0]].device)

@@ -58,8 +58,9 @@ def _check_kernels(settings: Settings, device: torch.device) -> None:
     same_bits.require(settings.text, device, results_on)
 
 
-def _results(settings: Settings, shapes: Sequence[Sequence[int]],
-             device: torch.device) -> Iterator[tuple[str, torch.Tensor]]:
+def _results(
+    settings: Settings, shapes: Sequence[Sequence[int]], device: torch.device
+) -> Iterator[tuple[str, torch.Tensor]]:
     """Yields what a training would use. Messages are left out, since they may have bytes that nobody reads."""
     codec = Codec(settings, shapes, RANKS, device=device)
     # The ranks share their state, so that the second one finds a residual.
@@ -74,8 +75,12 @@ def _results(settings: Settings, shapes: Sequence[Sequence[int]],
         codec.decompress(received, values.fill_(math.nan), iteration=0)
         yield "mean", values
     if codec.state_floats > 0:
-        carry_over(state[:codec.elements], values, torch.ones((), dtype=torch.bool, device=device),
-                   torch.full((), 0.5, dtype=torch.float32, device=device))
+        carry_over(
+            state[: codec.elements],
+            values,
+            torch.ones((), dtype=torch.bool, device=device),
+            torch.full((), 0.5, dtype=torch.float32, device=device),
+        )
         yield "rescaled state", state
         yield "saved state", values
 
@@ -87,5 +92,9 @@ def self_check_bytes(settings: Settings, device: torch.device) -> int:
     if settings.bits:
         return quantized.devices.self_check_bytes(settings.bits)
     codec = Codec(settings, BUCKETS[-1], RANKS, device=device)
-    return (4 * codec.elements * (1 + codec.state_floats) + 2 * RANKS * codec.message_bytes() + codec.scratch_bytes
-            + codec.shared_scratch_bytes)
+    return (
+        4 * codec.elements * (1 + codec.state_floats)
+        + 2 * RANKS * codec.message_bytes()
+        + codec.scratch_bytes
+        + codec.shared_scratch_bytes
+    )

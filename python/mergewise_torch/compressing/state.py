@@ -80,10 +80,18 @@ class CompressionState:
         return state_dict.with_own_part(saved, self._global_rank)
 
     def _saved(self) -> dict[str, Any]:
-        return {"format": state_dict.FORMAT, "compressor": self.settings.complete, "ranks": self.ranks,
-                "rank": self.rank, "steps": self.steps, "lossy_steps": self.lossy_steps,
-                "bytes_sent": self.bytes_sent, "scale": 1.0, "buckets": [list(names) for names in self.buckets],
-                "residuals": {}}
+        return {
+            "format": state_dict.FORMAT,
+            "compressor": self.settings.complete,
+            "ranks": self.ranks,
+            "rank": self.rank,
+            "steps": self.steps,
+            "lossy_steps": self.lossy_steps,
+            "bytes_sent": self.bytes_sent,
+            "scale": 1.0,
+            "buckets": [list(names) for names in self.buckets],
+            "residuals": {},
+        }
 
     def load_state_dict(self, state: Mapping[str, Any], *, drop_residuals: bool = False) -> None:
         """Resumes from what this rank saved. Call it on all ranks, between steps. If it raises, nothing has changed.
@@ -146,8 +154,9 @@ class CompressionState:
             elif not self._name or self.ranks == 1:
                 votes = agreement.agree(vote, self._group, self._device)
             else:  # A rank that loaded nothing is already sending gradients, and a collective would abort the process.
-                votes = agreement.Ballot(self._name, vote).count(internals.members_of(self._group),
-                                                                 internals.timeout_of(self._group, self._device) / 2)
+                votes = agreement.Ballot(self._name, vote).count(
+                    internals.members_of(self._group), internals.timeout_of(self._group, self._device) / 2
+                )
         except agreement.Disagreement as error:
             raise CompressionError(facts.explained(error)) from None
         if gather is None:
@@ -164,9 +173,13 @@ class CompressionState:
     def _facts(self) -> agreement.Facts:
         # The ranks may have other names for the same parameters.
         buckets = [[self._parameters.indices.get(name) for name in names] for names in self.buckets]
-        shared = {**facts.facts_of(self.settings, self.ranks), facts.STEPS: str(self.steps),
-                  facts.LOSSY_STEPS: str(self.lossy_steps), facts.BUCKETS: f"{zlib.crc32(repr(buckets).encode()):08x}",
-                  facts.UNSCALED: "False"}
+        shared = {
+            **facts.facts_of(self.settings, self.ranks),
+            facts.STEPS: str(self.steps),
+            facts.LOSSY_STEPS: str(self.lossy_steps),
+            facts.BUCKETS: f"{zlib.crc32(repr(buckets).encode()):08x}",
+            facts.UNSCALED: "False",
+        }
         if self.settings.id != "none":
             shared["start"] = str(self.start) if self.start > self.steps else f"at most {self.steps}"
         return shared
@@ -248,8 +261,15 @@ class CompressionState:
             self._use_group(group)
         if self._resumes:
             self._resumes = False
-            self._resumption = Resumption(self._parameters, self._group, self.buckets, self.steps, self.first_buckets,
-                                          self._wrappers.that_may_run(self), self._wrappers.later_caps)
+            self._resumption = Resumption(
+                self._parameters,
+                self._group,
+                self.buckets,
+                self.steps,
+                self.first_buckets,
+                self._wrappers.that_may_run(self),
+                self._wrappers.later_caps,
+            )
         if self._resumption is not None and self._resumption.is_over(self.steps):
             self._resumption = None
             self._end_resumption()
@@ -299,8 +319,11 @@ class CompressionState:
         return exchange
 
     def _is_compressible(self, names: Names, dtype: torch.dtype, layout: torch.layout) -> bool:
-        return (layout == torch.strided and dtype in COMPRESSED_TYPES
-                and not self._parameters.by_name[names[0]].is_complex())
+        return (
+            layout == torch.strided
+            and dtype in COMPRESSED_TYPES
+            and not self._parameters.by_name[names[0]].is_complex()
+        )
 
     def _new_exchange(self, names: Names, dtype: torch.dtype, device: torch.device, first_id: int | None) -> Exchange:
         """`first_id` is the number of tensors in the step's earlier buckets, or None for a dense exchange."""
@@ -309,8 +332,14 @@ class CompressionState:
         return CompressedExchange(self._new_codec(names, device, first_id), dtype, self.rank)
 
     def _new_codec(self, names: Names, device: torch.device, first_id: int) -> Codec:
-        return Codec(self.settings, [self._parameters.by_name[name].shape for name in names], self.ranks,
-                     first_id=first_id, device=device, scratch=self._scratch)
+        return Codec(
+            self.settings,
+            [self._parameters.by_name[name].shape for name in names],
+            self.ranks,
+            first_id=first_id,
+            device=device,
+            scratch=self._scratch,
+        )
 
 
 class DetachedState:
@@ -319,8 +348,10 @@ class DetachedState:
     def __getattr__(self, name: str) -> object:
         if name.startswith("_"):
             raise AttributeError(name)
-        raise CompressionError("this compression state is a pickled or copied one, which is empty: call compression() "
-                               "again, and carry the residuals over with state_dict() and load_state_dict()")
+        raise CompressionError(
+            "this compression state is a pickled or copied one, which is empty: call compression() "
+            "again, and carry the residuals over with state_dict() and load_state_dict()"
+        )
 
 
 # DDP compares these annotations, and looks for an argument that is called `bucket`.

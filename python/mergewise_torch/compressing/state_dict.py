@@ -14,8 +14,15 @@ from mergewise_torch.compressing.settings import Settings, settings_of
 
 FORMAT = "mergewise/compression/1"
 FIELDS: dict[str, type | tuple[type, ...]] = {
-    "compressor": str, "ranks": int, "rank": int, "steps": int, "lossy_steps": int,
-    "buckets": list, "scale": (int, float), "residuals": Mapping}
+    "compressor": str,
+    "ranks": int,
+    "rank": int,
+    "steps": int,
+    "lossy_steps": int,
+    "buckets": list,
+    "scale": (int, float),
+    "residuals": Mapping,
+}
 MISSING = -1  # The rank of a state whose residuals were not stored.
 DROP = "or pass drop_residuals=True to continue without them"
 
@@ -62,44 +69,58 @@ def check_format(saved: object) -> None:
     if not isinstance(saved, Mapping) or "format" not in saved:
         raise ValueError("the saved compression state has no 'format', expected what state.state_dict() returned")
     if saved["format"] != FORMAT:
-        raise ValueError(f"the saved compression state has the format {saved['format']!r}, expected '{FORMAT}': "
-                         "load it with the version of mergewise that saved it, or a later one")
+        raise ValueError(
+            f"the saved compression state has the format {saved['format']!r}, expected '{FORMAT}': "
+            "load it with the version of mergewise that saved it, or a later one"
+        )
     damaged = [field for field, kind in FIELDS.items() if not isinstance(saved.get(field), kind)]
     if not damaged:
-        sound = {"steps": 0 <= saved["lossy_steps"] <= saved["steps"],
-                 "bytes_sent": isinstance(saved.get("bytes_sent", 0), int),
-                 "checksum": saved.get("checksum") is None or _is_checksum(saved["checksum"]),
-                 "scale": 0 < saved["scale"] < math.inf,
-                 "buckets": _are_buckets(saved["buckets"])}
+        sound = {
+            "steps": 0 <= saved["lossy_steps"] <= saved["steps"],
+            "bytes_sent": isinstance(saved.get("bytes_sent", 0), int),
+            "checksum": saved.get("checksum") is None or _is_checksum(saved["checksum"]),
+            "scale": 0 < saved["scale"] < math.inf,
+            "buckets": _are_buckets(saved["buckets"]),
+        }
         damaged = [field for field, is_sound in sound.items() if not is_sound]
     if damaged:
-        raise ValueError(f"the saved compression state has no valid '{damaged[0]}', expected what state.state_dict() "
-                         "returned")
+        raise ValueError(
+            f"the saved compression state has no valid '{damaged[0]}', expected what state.state_dict() returned"
+        )
 
 
-def check_residuals(saved: Mapping[str, Any], settings: Settings, rank: int, ranks: int, parameters: Parameters,
-                    floats: int) -> None:
+def check_residuals(
+    saved: Mapping[str, Any], settings: Settings, rank: int, ranks: int, parameters: Parameters, floats: int
+) -> None:
     # The text is completed again, since a later version may have more options.
     if settings_of(saved["compressor"]).complete != settings.complete:
-        raise ValueError(f"the residuals were saved with the compressor '{saved['compressor']}', but this is "
-                         f"'{settings.complete}': use the same one, {DROP}")
+        raise ValueError(
+            f"the residuals were saved with the compressor '{saved['compressor']}', but this is "
+            f"'{settings.complete}': use the same one, {DROP}"
+        )
     if saved["ranks"] != ranks:
-        raise ValueError(f"the residuals were saved with {saved['ranks']} ranks, but there are {ranks}: "
-                         f"use the same number of ranks, {DROP}")
+        raise ValueError(
+            f"the residuals were saved with {saved['ranks']} ranks, but there are {ranks}: "
+            f"use the same number of ranks, {DROP}"
+        )
     if saved["rank"] == MISSING:
         raise ValueError(f"the checkpoint has no residuals of rank {rank}: load one that all ranks saved, {DROP}")
     if saved["rank"] != rank and saved["residuals"]:
-        raise ValueError(f"the residuals were saved by rank {saved['rank']}, but this is rank {rank}: "
-                         f"let each rank save and load its own state, {DROP}")
+        raise ValueError(
+            f"the residuals were saved by rank {saved['rank']}, but this is rank {rank}: "
+            f"let each rank save and load its own state, {DROP}"
+        )
     for name, tensor in saved["residuals"].items():
         if name not in parameters.by_name:
-            raise ValueError(f"a residual was saved for '{name}', but the model has no such parameter: "
-                             f"use the same model, {DROP}")
+            raise ValueError(
+                f"a residual was saved for '{name}', but the model has no such parameter: use the same model, {DROP}"
+            )
         shape = [*parameters.by_name[name].shape, *([floats] if floats != 1 else [])]
         if not isinstance(tensor, torch.Tensor) or list(tensor.shape) != shape:
             problem = f"has the shape {list(tensor.shape)}" if isinstance(tensor, torch.Tensor) else "is no tensor"
-            raise ValueError(f"the saved residual of '{name}' {problem}, expected the shape {shape}: "
-                             f"use the same model, {DROP}")
+            raise ValueError(
+                f"the saved residual of '{name}' {problem}, expected the shape {shape}: use the same model, {DROP}"
+            )
 
 
 def _is_checksum(value: object) -> bool:

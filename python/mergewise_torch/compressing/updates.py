@@ -27,11 +27,15 @@ from mergewise_torch.heap import live_objects
 
 CLIPPED = 0.9  # A gradient with less than this share of the mean's norm was clipped.
 STEPS_BETWEEN_NORMS = 8  # The norms cost two passes over the gradients, so only a training that clips pays each step.
-AHEAD_TEXT = ("the compression state is being saved between a backward pass and its optimizer step, so its residuals "
-              "are one step ahead of the weights and a resumed training will differ: save it after optimizer.step()")
-LOADED_TEXT = ("other weights were loaded into the model, but the compressor's error feedback keeps the residuals of "
-               "the steps before and adds them to later steps: load the compression state that was saved with the "
-               "weights, or call its take_residuals()")
+AHEAD_TEXT = (
+    "the compression state is being saved between a backward pass and its optimizer step, so its residuals "
+    "are one step ahead of the weights and a resumed training will differ: save it after optimizer.step()"
+)
+LOADED_TEXT = (
+    "other weights were loaded into the model, but the compressor's error feedback keeps the residuals of "
+    "the steps before and adds them to later steps: load the compression state that was saved with the "
+    "weights, or call its take_residuals()"
+)
 
 _OPTIMIZER_STEPS = GlobalHook(internals.hook_first_after_steps)
 _watchers: weakref.WeakSet[Updates] = weakref.WeakSet()
@@ -40,8 +44,9 @@ _watchers: weakref.WeakSet[Updates] = weakref.WeakSet()
 class Updates:
     """Follows each parameter's mean from the end of a backward pass until it is applied or discarded."""
 
-    def __init__(self, model: torch.nn.Module, parameters: Parameters, settings: Settings,
-                 scaler: torch.amp.GradScaler | None) -> None:
+    def __init__(
+        self, model: torch.nn.Module, parameters: Parameters, settings: Settings, scaler: torch.amp.GradScaler | None
+    ) -> None:
         self._parameters, self._settings, self._scaler = parameters, settings, scaler
         self._warned: set[str] = set()
         self._trained: set[str] = set()  # The parameters that have had an update.
@@ -74,7 +79,8 @@ class Updates:
         self._passes += 1
         self._buckets = []
         self._measures = "outlier" not in self._warned and (
-            self._clips or self._outliers.wants_every_step or self._passes % STEPS_BETWEEN_NORMS == 0)
+            self._clips or self._outliers.wants_every_step or self._passes % STEPS_BETWEEN_NORMS == 0
+        )
         if internals.has_optimizer_hooks():
             _watchers.add(self)
             _OPTIMIZER_STEPS.add(_after_optimizer)
@@ -118,8 +124,14 @@ class Updates:
             return
         (groups, buffers, norms), self._buckets = zip(*self._buckets, strict=True), []
         by_name = self._parameters.by_name
-        self._waiting.update({name: (internals.version_of(parameter), internals.version_of(parameter.grad))
-                              for names in groups for name in names if (parameter := by_name[name]).grad is not None})
+        self._waiting.update(
+            {
+                name: (internals.version_of(parameter), internals.version_of(parameter.grad))
+                for names in groups
+                for name in names
+                if (parameter := by_name[name]).grad is not None
+            }
+        )
         self._has_looked = False
         scale = None if self._scaler is None else internals.scale_of(self._scaler)
         self._scale = None if scale is None else scale.reshape(()).clone()
@@ -223,19 +235,26 @@ class Updates:
 
 def _discarded_text(name: str, scaler: torch.amp.GradScaler | None) -> str:
     skipped = ", and pass scaler= if a GradScaler skips steps" if scaler is None else ""
-    return (f"a gradient of '{name}' was discarded without an optimizer step, but the compressor's error feedback "
-            "keeps its unsent part in the residuals and adds it to later steps: run backward passes that you discard, "
-            "such as a generator's through the discriminator, under ddp.no_sync(), or use a compressor without error "
-            f"feedback, such as qsgd{skipped}")
+    return (
+        f"a gradient of '{name}' was discarded without an optimizer step, but the compressor's error feedback "
+        "keeps its unsent part in the residuals and adds it to later steps: run backward passes that you discard, "
+        "such as a generator's through the discriminator, under ddp.no_sync(), or use a compressor without error "
+        f"feedback, such as qsgd{skipped}"
+    )
 
 
 def _outlier_text(settings: Settings) -> str:
-    remedy = ("set the option clip of dgc" if settings.id == "dgc" else
-              "call take_residuals() of the compression state, or drop_residuals() of your call's result, after a "
-              "step whose norm is far above the limit")
-    return ("an outlier batch entered the residuals before gradient clipping could limit it, and the compressor's "
-            f"error feedback is adding it to many later steps, which are clipped too: {remedy}, or use a compressor "
-            "without error feedback, such as qsgd")
+    remedy = (
+        "set the option clip of dgc"
+        if settings.id == "dgc"
+        else "call take_residuals() of the compression state, or drop_residuals() of your call's result, after a "
+        "step whose norm is far above the limit"
+    )
+    return (
+        "an outlier batch entered the residuals before gradient clipping could limit it, and the compressor's "
+        f"error feedback is adding it to many later steps, which are clipped too: {remedy}, or use a compressor "
+        "without error feedback, such as qsgd"
+    )
 
 
 def _after_optimizer(optimizer: torch.optim.Optimizer, *_: object) -> None:

@@ -15,9 +15,12 @@ from mergewise_torch import internals
 
 class LoadedWeights:
     def __init__(self, model: torch.nn.Module) -> None:
-        places = [(module, name, parameter) for module in model.modules()
-                  for name, parameter in module.named_parameters(recurse=False)
-                  if parameter.requires_grad and parameter.is_floating_point()]
+        places = [
+            (module, name, parameter)
+            for module in model.modules()
+            for name, parameter in module.named_parameters(recurse=False)
+            if parameter.requires_grad and parameter.is_floating_point()
+        ]
         self._parameters = [parameter for _, _, parameter in places]
         self._is_watching = False
         self._before: list[float] | None = None  # the sums of all parameters before the first load

@@ -16,10 +16,14 @@ from mergewise_torch.compressing.parameters import Parameters
 from mergewise_torch.errors import CompressionError
 from mergewise_torch.heap import live_objects
 
-PYTHON_REDUCER = ("the DDP uses the Python reducer of torch.compile, which has no buckets to compress: leave "
-                  "torch._dynamo.config.optimize_ddp at its default before you create the DDP")
-DIVIDES_BY_ALL = ("the hook of compression() divides by the initial number of ranks, as PyTorch's hooks do, and "
-                  "ignores join(divide_by_initial_world_size=False): call compress_gradients() instead.")
+PYTHON_REDUCER = (
+    "the DDP uses the Python reducer of torch.compile, which has no buckets to compress: leave "
+    "torch._dynamo.config.optimize_ddp at its default before you create the DDP"
+)
+DIVIDES_BY_ALL = (
+    "the hook of compression() divides by the initial number of ranks, as PyTorch's hooks do, and "
+    "ignores join(divide_by_initial_world_size=False): call compress_gradients() instead."
+)
 
 
 class Wrappers:
@@ -29,7 +33,8 @@ class Wrappers:
         ddp = internals.without_compiler(model)[0]
         self.later_caps: list[float] | None = None
         self._given: Callable[[], DistributedDataParallel | None] = (
-            weakref.ref(ddp) if isinstance(ddp, DistributedDataParallel) else lambda: None)
+            weakref.ref(ddp) if isinstance(ddp, DistributedDataParallel) else lambda: None
+        )
         self._parameters, self._group = parameters, group
         self._is_certain = False
         self._running: list[weakref.ref[DistributedDataParallel]] | None = None
@@ -66,11 +71,13 @@ class Wrappers:
         if self._is_certain:
             return [] if given is None else [given]
         every = dict.fromkeys([*live_objects(DistributedDataParallel), *([] if given is None else [given])])
-        ddps = [ddp for ddp in every if vars(ddp).get("reducer") is not None
-                and self._parameters.has_any(ddp.parameters())]
+        ddps = [
+            ddp for ddp in every if vars(ddp).get("reducer") is not None and self._parameters.has_any(ddp.parameters())
+        ]
         # PyTorch 1.13 does not list a DDP's hooks, and a hook of the user's own may be calling this one.
-        own = [ddp for ddp in ddps
-               if state is not None and any(its is state for _, its in internals.comm_hooks_of(ddp))]
+        own = [
+            ddp for ddp in ddps if state is not None and any(its is state for _, its in internals.comm_hooks_of(ddp))
+        ]
         # DDP's logging data would tell more, but reading them inside the hook waits forever for the reducer's lock.
         return own or ([given] if given in ddps else [ddp for ddp in ddps if internals.comm_hooks_of(ddp)] or ddps)
 
@@ -102,8 +109,10 @@ class Wrappers:
         if not groups and all(group.size() == dist.get_world_size() for group in internals.process_groups()):
             return internals.default_group()
         cause = "the model is in DDPs with different process groups" if groups else "the model's DDP was not found"
-        raise CompressionError(f"the compression hook cannot tell over which ranks to average, since {cause}: pass "
-                               "process_group=ddp.process_group to compression()")
+        raise CompressionError(
+            f"the compression hook cannot tell over which ranks to average, since {cause}: pass "
+            "process_group=ddp.process_group to compression()"
+        )
 
     def _groups(self, state: object) -> list[dist.ProcessGroup]:
         return list(dict.fromkeys(ddp.process_group for ddp in self.that_may_run(state)))

@@ -67,7 +67,7 @@ class _PowerSgd(Averaging):
     @staticmethod
     def _orthogonalized(matrix: torch.Tensor) -> torch.Tensor:
         for index in range(matrix.shape[1]):
-            column, rest = matrix[:, index:index + 1], matrix[:, index + 1:]
+            column, rest = matrix[:, index : index + 1], matrix[:, index + 1 :]
             column /= column.norm()
             rest -= (column * rest).sum(0) * column
         return matrix

@@ -36,8 +36,10 @@ def _idx(directory: Path, stem: str, item: tuple[int, ...]) -> torch.Tensor:
     places = [directory / below / name for below in ("", "raw", "FashionMNIST/raw") for name in names]
     path = next((place for place in places if place.is_file()), None)
     if path is None:
-        raise InputError(f"{directory}: has no {names[0]}; install Debian's dataset-fashion-mnist, or pass the "
-                         "directory of Fashion-MNIST's four files as --images DIR")
+        raise InputError(
+            f"{directory}: has no {names[0]}; install Debian's dataset-fashion-mnist, or pass the "
+            "directory of Fashion-MNIST's four files as --images DIR"
+        )
     content, start = _read(path), 4 + 4 * rank
     if len(content) <= start or content[:4] != bytes((0, 0, 8, rank)):
         raise InputError(f"{path}: expected an IDX file of bytes with {rank} dimension(s); download it again")
@@ -45,8 +47,9 @@ def _idx(directory: Path, stem: str, item: tuple[int, ...]) -> torch.Tensor:
     if shape[1:] != item:
         raise InputError(f"{path}: has images of {shape[1]} x {shape[2]} pixels, expected {SIDE} x {SIDE}")
     if len(content) - start != math.prod(shape):
-        raise InputError(f"{path}: has {len(content) - start} bytes of data, expected {math.prod(shape)}; "
-                         "download it again")
+        raise InputError(
+            f"{path}: has {len(content) - start} bytes of data, expected {math.prod(shape)}; download it again"
+        )
     return torch.frombuffer(bytearray(content), dtype=torch.uint8, offset=start).view(shape[0], -1)
 
 
@@ -66,8 +69,9 @@ def _bible() -> bytes:
     if shutil.which("bible") is None:
         raise InputError(f"there is no program `bible`: {advice}")
     try:
-        return subprocess.run(["bible", "-f", "gen1:1-rev22:21"], stdin=subprocess.DEVNULL, capture_output=True,
-                              check=True, timeout=120).stdout
+        return subprocess.run(
+            ["bible", "-f", "gen1:1-rev22:21"], stdin=subprocess.DEVNULL, capture_output=True, check=True, timeout=120
+        ).stdout
     except (OSError, subprocess.SubprocessError) as error:
         raise InputError(f"`bible` printed no text ({error}): {advice}") from None
 

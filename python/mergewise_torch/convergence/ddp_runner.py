@@ -21,8 +21,12 @@ def hook_of(variant: Variant, model: torch.nn.Module, seed: int = 0) -> tuple[An
     if variant.compressor:
         return compression(model, variant.spec(seed), apart=variant.apart, as_optimizer=variant.votes)
     if variant == variants.POWER_SGD:
-        state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=variants.POWER_RANK,
-                                            start_powerSGD_iter=variants.POWER_START, random_seed=seed)
+        state = powerSGD_hook.PowerSGDState(
+            None,
+            matrix_approximation_rank=variants.POWER_RANK,
+            start_powerSGD_iter=variants.POWER_START,
+            random_seed=seed,
+        )
         return state, powerSGD_hook.powerSGD_hook
     return (None, default_hooks.fp16_compress_hook) if variant == variants.FP16 else None
 

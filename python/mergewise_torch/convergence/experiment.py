@@ -36,9 +36,9 @@ def best_rate(loss_at: Callable[[float], float], start: float) -> float | None:
     power = 0
     while abs(power) < MAX_DOUBLINGS:
         here = loss_at(start * 2.0**power)
-        if math.isinf(here) or loss_at(start * 2.0**(power - 1)) < here:
+        if math.isinf(here) or loss_at(start * 2.0 ** (power - 1)) < here:
             power -= 1
-        elif loss_at(start * 2.0**(power + 1)) < here:
+        elif loss_at(start * 2.0 ** (power + 1)) < here:
             power += 1
         else:
             break
@@ -57,8 +57,9 @@ def reached_at(run: Run, dense: Run) -> int | None:
 class Experiment:
     """One task with one optimizer. Dense must be measured first, since the others are compared with it."""
 
-    def __init__(self, task: Task, optimizer: str, steps: int, store: Store, report: Callable[[str], None],
-                 ranks: int = RANKS) -> None:
+    def __init__(
+        self, task: Task, optimizer: str, steps: int, store: Store, report: Callable[[str], None], ranks: int = RANKS
+    ) -> None:
         self.task, self.optimizer, self.steps, self.store, self.report = task, optimizer, steps, store, report
         self.ranks = ranks
         self.title = f"{task.title}, {OPTIMIZERS[optimizer]}" + ("" if ranks == RANKS else f", {ranks} ranks")
@@ -69,9 +70,18 @@ class Experiment:
     def _run(self, variant: Variant, rate: float, seed: int, factor: int = 1) -> Run:
         key, steps = (variant, rate, seed, factor), factor * self.steps
         if key not in self._runs:
-            settings = {"task": self.task.name, "data": self.task.digest, "weights": self.weights,
-                        "ranks": self.ranks, "batch": self.task.batch, "optimizer": self.optimizer,
-                        "variant": variant.stored_name, "rate": rate, "seed": seed, "steps": steps}
+            settings = {
+                "task": self.task.name,
+                "data": self.task.digest,
+                "weights": self.weights,
+                "ranks": self.ranks,
+                "batch": self.task.batch,
+                "optimizer": self.optimizer,
+                "variant": variant.stored_name,
+                "rate": rate,
+                "seed": seed,
+                "steps": steps,
+            }
             run = self.store.get(settings)
             if run is None:
                 points = 1 if seed == TUNING_SEED else POINTS
@@ -102,12 +112,17 @@ class Experiment:
         return [], None
 
     def measure(self, variant: Variant) -> None:
-        rate = self.outcomes[0].rate if variant.bits else \
-            best_rate(lambda rate: self._run(variant, rate, TUNING_SEED).loss, self._first_rate(variant))
+        rate = (
+            self.outcomes[0].rate
+            if variant.bits
+            else best_rate(lambda rate: self._run(variant, rate, TUNING_SEED).loss, self._first_rate(variant))
+        )
         runs = [self._run(variant, rate, seed) for seed in SEEDS] if rate else []
         if variant == DENSE and not (runs and all(math.isfinite(run.loss) for run in runs)):
-            raise RunError(f"{self.title}: the dense training diverged, so nothing can be compared with it; "
-                           "try more --steps or other data")
+            raise RunError(
+                f"{self.title}: the dense training diverged, so nothing can be compared with it; "
+                "try more --steps or other data"
+            )
         dense = runs if variant == DENSE else self.outcomes[0].runs
         reaching, reached = self._reach(variant, rate, dense) if rate else ([], None)
         seconds = sum(run.cpu_seconds for key, run in self._runs.items() if key[0] == variant)

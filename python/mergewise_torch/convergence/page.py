@@ -64,8 +64,10 @@ def _chart(experiment: Experiment, times: StepTimes | None) -> Chart | None:
     def along(outcome: Outcome, step: int) -> float | None:
         return times.seconds(experiment.task.name, experiment.optimizer, outcome.variant, step) if times else step
 
-    curves = [[(step, x, loss) for step, loss in _curve(outcome) if (x := along(outcome, step))]
-              for outcome in experiment.outcomes]
+    curves = [
+        [(step, x, loss) for step, loss in _curve(outcome) if (x := along(outcome, step))]
+        for outcome in experiment.outcomes
+    ]
     if not curves[0]:
         return None
     xs, losses = [x for curve in curves for _, x, _ in curve], [loss for curve in curves for _, _, loss in curve]
@@ -76,24 +78,50 @@ def _chart(experiment: Experiment, times: StepTimes | None) -> Chart | None:
     bottom = min(losses) - 0.04 * (top - min(losses))
     left, right = (min(xs) / 1.2, max(xs) * 1.2) if times else (0, max(xs) * 1.03)
     x_of, y_of = partial(_share, math.log if times else float, left, right), partial(_share, float, top, bottom)
-    lines = [Line(index, outcome.variant.name, " ".join(f"{x_of(x)},{y_of(loss)}" for _, x, loss in curve),
-                  next(((x_of(x), y_of(loss)) for step, x, loss in curve if step == outcome.reached), None))
-             for index, (outcome, curve) in enumerate(zip(experiment.outcomes, curves, strict=True)) if curve]
-    return Chart(f"Held-out loss over time at {times.link}" if times else "Held-out loss over steps",
-                 "seconds, logarithmic" if times else "steps", lines,
-                 [(x_of(tick), f"{tick:g}") for tick in (_log_ticks if times else _even_ticks)(left, right)],
-                 [(y_of(tick), f"{tick:g}") for tick in _even_ticks(bottom, top)], y_of(target))
+    lines = [
+        Line(
+            index,
+            outcome.variant.name,
+            " ".join(f"{x_of(x)},{y_of(loss)}" for _, x, loss in curve),
+            next(((x_of(x), y_of(loss)) for step, x, loss in curve if step == outcome.reached), None),
+        )
+        for index, (outcome, curve) in enumerate(zip(experiment.outcomes, curves, strict=True))
+        if curve
+    ]
+    return Chart(
+        f"Held-out loss over time at {times.link}" if times else "Held-out loss over steps",
+        "seconds, logarithmic" if times else "steps",
+        lines,
+        [(x_of(tick), f"{tick:g}") for tick in (_log_ticks if times else _even_ticks)(left, right)],
+        [(y_of(tick), f"{tick:g}") for tick in _even_ticks(bottom, top)],
+        y_of(target),
+    )
 
 
 def build(experiments: list[Experiment], links: list[StepTimes], missing: int) -> str:
     """`missing` counts the variants that have not been measured yet."""
     measured = [experiment for experiment in experiments if experiment.outcomes]
-    sections = [(experiment, summarize(experiment, links),
-                 [chart for times in (None, *links) if (chart := _chart(experiment, times))])
-                for experiment in measured]
+    sections = [
+        (
+            experiment,
+            summarize(experiment, links),
+            [chart for times in (None, *links) if (chart := _chart(experiment, times))],
+        )
+        for experiment in measured
+    ]
     seconds = sum(outcome.cpu_seconds for experiment in measured for outcome in experiment.outcomes)
-    templates = jinja2.Environment(loader=jinja2.PackageLoader("mergewise_torch", "convergence"), autoescape=True,
-                                   undefined=jinja2.StrictUndefined, trim_blocks=True, lstrip_blocks=True)
+    templates = jinja2.Environment(
+        loader=jinja2.PackageLoader("mergewise_torch", "convergence"),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
     return templates.get_template("page.html.j2").render(
-        sections=sections, timed=bool(links), missing=missing, ranks=experiments[0].ranks, method=method,
-        cpu_minutes=seconds / 60)
+        sections=sections,
+        timed=bool(links),
+        missing=missing,
+        ranks=experiments[0].ranks,
+        method=method,
+        cpu_minutes=seconds / 60,
+    )

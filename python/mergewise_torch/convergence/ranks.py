@@ -25,14 +25,17 @@ class Ranks:
         # Row r is what DDP's single bucket holds on rank r when the hook is called.
         self.gradients = torch.zeros(count, sum(parameter.numel() for parameter in parameters))
         self._of: dict[object, torch.Tensor] = dict(
-            zip(parameters, views(self.gradients, [p.shape for p in parameters]), strict=True))
+            zip(parameters, views(self.gradients, [p.shape for p in parameters]), strict=True)
+        )
         self._layers = [layer for layer in model.modules() if list(layer.parameters(recurse=False))]
 
     def backward(self, batch: Batch) -> float:
         """Fills `gradients`, and returns the mean loss of the ranks."""
         calls: list[tuple[nn.Module, torch.Tensor, torch.Tensor]] = []
-        hooks = [layer.register_forward_hook(lambda layer, inputs, output: calls.append((layer, inputs[0], output)))
-                 for layer in self._layers]
+        hooks = [
+            layer.register_forward_hook(lambda layer, inputs, output: calls.append((layer, inputs[0], output)))
+            for layer in self._layers
+        ]
         loss = loss_of(self.model(batch[0]), batch[1])
         for hook in hooks:
             hook.remove()

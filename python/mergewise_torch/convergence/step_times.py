@@ -31,12 +31,22 @@ class StepTimes:
 
 
 def dumps(times: StepTimes, ranks: int, tasks: list[Task]) -> str:
-    return json.dumps({
-        "format": FORMAT, "link": times.link, "ranks": ranks,
-        "models": {task.name: {"weights": task.weights(), "batch": task.batch} for task in tasks},
-        "steps": [{"task": task, "optimizer": optimizer, "variant": variant, "ms": round(ms, 3)}
-                  for (task, optimizer, variant), ms in times.step_ms.items()],
-    }, indent=1) + "\n"
+    return (
+        json.dumps(
+            {
+                "format": FORMAT,
+                "link": times.link,
+                "ranks": ranks,
+                "models": {task.name: {"weights": task.weights(), "batch": task.batch} for task in tasks},
+                "steps": [
+                    {"task": task, "optimizer": optimizer, "variant": variant, "ms": round(ms, 3)}
+                    for (task, optimizer, variant), ms in times.step_ms.items()
+                ],
+            },
+            indent=1,
+        )
+        + "\n"
+    )
 
 
 def read(path: Path, tasks: list[Task], expected_ranks: int = RANKS) -> StepTimes:
@@ -46,8 +56,10 @@ def read(path: Path, tasks: list[Task], expected_ranks: int = RANKS) -> StepTime
         saved = json.loads(path.read_bytes())
         if saved["format"] != FORMAT:
             raise ValueError
-        times = StepTimes(str(saved["link"]), {(step["task"], step["optimizer"], step["variant"]): float(step["ms"])
-                                               for step in saved["steps"]})
+        times = StepTimes(
+            str(saved["link"]),
+            {(step["task"], step["optimizer"], step["variant"]): float(step["ms"]) for step in saved["steps"]},
+        )
         ranks = saved["ranks"]
         models = {name: (model["weights"], model["batch"]) for name, model in saved["models"].items()}
     except OSError as error:
@@ -65,6 +77,8 @@ def read(path: Path, tasks: list[Task], expected_ranks: int = RANKS) -> StepTime
     for task in timed:
         weights, batch = models.get(task.name, (None, None))
         if (weights, batch) != (task.weights(), task.batch):
-            raise InputError(f"{path}: its {task.name} model has {weights} weights and a batch of {batch}, expected "
-                             f"{task.weights()} and {task.batch}; {again} on the same data")
+            raise InputError(
+                f"{path}: its {task.name} model has {weights} weights and a batch of {batch}, expected "
+                f"{task.weights()} and {task.batch}; {again} on the same data"
+            )
     return times

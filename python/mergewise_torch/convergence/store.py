@@ -44,8 +44,9 @@ class Store:
             accuracy = None if saved["accuracy"] is None else float(saved["accuracy"])
             if accuracy is not None and points[-1][0] != settings["steps"]:
                 raise ValueError("the run ends early")
-            return Run([step for step, _ in points], [loss for _, loss in points], accuracy,
-                       float(saved["cpu_seconds"]))
+            return Run(
+                [step for step, _ in points], [loss for _, loss in points], accuracy, float(saved["cpu_seconds"])
+            )
         except FileNotFoundError:
             return None
         except (OSError, ValueError, LookupError, TypeError):

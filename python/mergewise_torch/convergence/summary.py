@@ -62,8 +62,9 @@ def _row(experiment: Experiment, outcome: Outcome, links: list[StepTimes]) -> li
         failed = sum(run.accuracy is None for run in outcome.runs)
         where = f"in {failed} of {len(outcome.runs)} seeds" if failed else "at every rate"
         return [*row, Cell("diverged"), Cell(where), Cell(""), rate]
-    pairs = [100 * (run.loss / dense.loss - 1)
-             for run, dense in zip(outcome.runs, experiment.outcomes[0].runs, strict=True)]
+    pairs = [
+        100 * (run.loss / dense.loss - 1) for run, dense in zip(outcome.runs, experiment.outcomes[0].runs, strict=True)
+    ]
     # Adding 0 turns a rounded -0.0 into +0.0.
     mean, low, high = (f"{round(value, 1) + 0:+.1f}" for value in (fmean(pairs), min(pairs), max(pairs)))
     change = Cell("") if outcome.variant == variants.DENSE else Cell(f"{mean} %", f"{low} to {high}")
@@ -79,8 +80,11 @@ def _winner(experiment: Experiment, times: StepTimes) -> str:
     close = [pair for pair in ranked if pair[0] <= CLOSE * ranked[0][0]]
     *others, last = (f"{variant.name} ({_figure(seconds)} s)" for seconds, variant in close)
     names = f"{', '.join(others)} and {last}" if others else last
-    text = f"At {times.link}, {names} " + ("reaches the dense result first." if len(close) == 1 else
-                                           "reach the dense result first, too close to tell apart.")
+    text = f"At {times.link}, {names} " + (
+        "reaches the dense result first."
+        if len(close) == 1
+        else "reach the dense result first, too close to tell apart."
+    )
     # The winner is compared with the other side: our best if it is not ours, and the best without us if it is.
     ours = ranked[0][1].compressor is not None
     other = next((pair for pair in ranked if (pair[1].compressor is not None) != ours), None)
@@ -96,8 +100,10 @@ def _lowest(experiment: Experiment) -> list[str]:
     if not lossy:
         return []
     best = min(lossy, key=_loss)
-    return [f"After {experiment.steps} steps, {best.variant.name} has the lowest loss of the compressed variants: "
-            f"{_loss(best):.3f}, against {_loss(experiment.outcomes[0]):.3f} for dense."]
+    return [
+        f"After {experiment.steps} steps, {best.variant.name} has the lowest loss of the compressed variants: "
+        f"{_loss(best):.3f}, against {_loss(experiment.outcomes[0]):.3f} for dense."
+    ]
 
 
 def _merging(experiment: Experiment) -> list[str]:
@@ -110,9 +116,19 @@ def _merging(experiment: Experiment) -> list[str]:
 
 
 def summarize(experiment: Experiment, links: list[StepTimes]) -> Summary:
-    head = [Cell("variant"), Cell("steps to the dense result"),
-            *(Cell(f"time at {times.link}", "a step") for times in links), Cell(f"loss after {experiment.steps} steps"),
-            Cell("against dense", "range of seeds"), Cell("accuracy"), Cell("learning rate")]
+    head = [
+        Cell("variant"),
+        Cell("steps to the dense result"),
+        *(Cell(f"time at {times.link}", "a step") for times in links),
+        Cell(f"loss after {experiment.steps} steps"),
+        Cell("against dense", "range of seeds"),
+        Cell("accuracy"),
+        Cell("learning rate"),
+    ]
     verdicts = [_winner(experiment, times) for times in links] or _lowest(experiment)
-    return Summary(experiment.title, head, [_row(experiment, outcome, links) for outcome in experiment.outcomes],
-                   verdicts + _merging(experiment))
+    return Summary(
+        experiment.title,
+        head,
+        [_row(experiment, outcome, links) for outcome in experiment.outcomes],
+        verdicts + _merging(experiment),
+    )

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Defines the experiment's two models and their batches. They are plain modules, so real DDP ranks can train them too.
-"""
+"""Defines the experiment's two models and their batches. They are plain modules, so real DDP ranks can train them too."""
 
 import hashlib
 from abc import ABC, abstractmethod
@@ -59,7 +58,7 @@ class Images(Task):
 
     def __init__(self, directory: Path | None) -> None:
         self.pixels, self.labels = data.images(directory, "train")
-        pixels, labels = (array[:self.HELD_OUT] for array in data.images(directory, "t10k"))
+        pixels, labels = (array[: self.HELD_OUT] for array in data.images(directory, "t10k"))
         self.held_out = self._scaled(pixels), labels.long()
         self.digest = _digest(self.pixels, self.labels, pixels, labels)
 
@@ -69,8 +68,13 @@ class Images(Task):
         return pixels.float().sub_(72.9).div_(90.0)
 
     def _model(self) -> nn.Module:
-        return nn.Sequential(nn.Linear(data.SIDE**2, self.WIDTH), nn.ReLU(), nn.Linear(self.WIDTH, self.WIDTH),
-                             nn.ReLU(), nn.Linear(self.WIDTH, data.CLASSES))
+        return nn.Sequential(
+            nn.Linear(data.SIDE**2, self.WIDTH),
+            nn.ReLU(),
+            nn.Linear(self.WIDTH, self.WIDTH),
+            nn.ReLU(),
+            nn.Linear(self.WIDTH, data.CLASSES),
+        )
 
     def draw(self, generator: torch.Generator, ranks: int) -> Batch:
         chosen = torch.randint(len(self.pixels), (ranks * self.batch,), generator=generator)
@@ -83,8 +87,9 @@ class _Block(nn.Module):
     def __init__(self, width: int) -> None:
         super().__init__()
         self.norm, self.qkv, self.out = nn.LayerNorm(width), nn.Linear(width, 3 * width), nn.Linear(width, width)
-        self.mlp = nn.Sequential(nn.LayerNorm(width), nn.Linear(width, 4 * width), nn.ReLU(),
-                                 nn.Linear(4 * width, width))
+        self.mlp = nn.Sequential(
+            nn.LayerNorm(width), nn.Linear(width, 4 * width), nn.ReLU(), nn.Linear(4 * width, width)
+        )
 
     def forward(self, hidden: torch.Tensor) -> torch.Tensor:
         samples, length, _ = hidden.shape
@@ -119,7 +124,7 @@ class Text(Task):
         codes = data.text(path)
         self.alphabet, self.digest = int(codes.max()) + 1, _digest(codes)
         # Every tenth block is held out, so that both parts come from all over the text.
-        blocks = codes[:len(codes) // self.BLOCK * self.BLOCK].view(-1, self.BLOCK)
+        blocks = codes[: len(codes) // self.BLOCK * self.BLOCK].view(-1, self.BLOCK)
         held = torch.arange(len(blocks)) % 10 == 9
         self.blocks = blocks[~held]
         self.held_out = self._windows(blocks[held], self.HELD_OUT, torch.Generator().manual_seed(0))

@@ -30,8 +30,9 @@ class Run:
         return math.inf if self.accuracy is None else self.losses[-1]
 
 
-def optimizer_for(name: str, variant: Variant, parameters: Iterable[torch.Tensor],
-                  rate: float) -> torch.optim.Optimizer:
+def optimizer_for(
+    name: str, variant: Variant, parameters: Iterable[torch.Tensor], rate: float
+) -> torch.optim.Optimizer:
     momentum = 0.0 if variant.is_optimizer else 0.9
     fused = {"fused": True} if torch.__version__ >= "2.4" else {}
     if name == "adamw":
@@ -78,8 +79,9 @@ class Training:
         return float(loss_of(logits, labels)), float((logits.argmax(-1) == labels).float().mean())
 
 
-def train(task: Task, optimizer: str, variant: Variant, rate: float, seed: int, steps: int, points: int,
-          ranks: int = RANKS) -> Run:
+def train(
+    task: Task, optimizer: str, variant: Variant, rate: float, seed: int, steps: int, points: int, ranks: int = RANKS
+) -> Run:
     """Evaluates the model `points` times, at equal distances and after the last step."""
     began, training = time.process_time(), Training(task, optimizer, variant, seed, ranks)
     stops = sorted({math.ceil(steps * (point + 1) / points) for point in range(points)})
@@ -94,4 +96,4 @@ def train(task: Task, optimizer: str, variant: Variant, rate: float, seed: int, 
         if not loss <= limit:
             accuracy = None
             break
-    return Run(stops[:len(losses)], losses, accuracy, time.process_time() - began)
+    return Run(stops[: len(losses)], losses, accuracy, time.process_time() - began)

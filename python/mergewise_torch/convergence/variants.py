@@ -59,8 +59,18 @@ LAYER_WISE = Variant("topk 0.01 layer by layer", "topk,density=0.01", apart=True
 COMPACT = Variant("topk 0.01 compact", "topk,density=0.01,entries=compact")
 INT8, INT4 = Variant("int8", "int8"), Variant("int4", "int4")
 
-DEFAULT = [DENSE, FP16, POWER_SGD, INT8, INT4, MERGED, LAYER_WISE, COMPACT, Variant("onebit", "onebit"),
-           Variant("qsgd", "qsgd")]
+DEFAULT = [
+    DENSE,
+    FP16,
+    POWER_SGD,
+    INT8,
+    INT4,
+    MERGED,
+    LAYER_WISE,
+    COMPACT,
+    Variant("onebit", "onebit"),
+    Variant("qsgd", "qsgd"),
+]
 ALL = [
     *DEFAULT,
     *(Variant(f"topk {density} merged", f"topk,density={density}") for density in (0.1, 0.001)),

@@ -25,8 +25,10 @@ from mergewise_torch.errors import BucketError
 
 ALIGNMENT = 16  # A rank's share has a multiple of so many elements.
 # It does not quote the cause, since a loop that finds "out of memory" in an error would try again.
-INTERRUPTED = ("an error has interrupted a deferred update, which leaves this rank with half a step: restart from a "
-               "checkpoint, and train without defer_updates if memory is short")
+INTERRUPTED = (
+    "an error has interrupted a deferred update, which leaves this rank with half a step: restart from a "
+    "checkpoint, and train without defer_updates if memory is short"
+)
 OnGradients = Callable[[list[torch.Tensor]], object]
 
 
@@ -70,7 +72,7 @@ class Bucket(late.Owner):
         sizes = [weight.numel() for weight in weights]
         blocks = math.ceil(max(sum(sizes), 1) / (link.size * ALIGNMENT))
         self._rows = weights[0].new_zeros(link.size, blocks * ALIGNMENT)  # Each row is one rank's share.
-        self._flat = self._rows.view(-1)[:sum(sizes)]
+        self._flat = self._rows.view(-1)[: sum(sizes)]
         self._own_parts = _parts_in_row(self._rows, link.rank, sizes)
         self.means = list(map(_shaped_like, weights, self._flat.split(sizes)))
 
@@ -91,7 +93,7 @@ class Bucket(late.Owner):
             dtype = torch.promote_types(self._flat.dtype, torch.float32)
             own = private.foreach_norm(list(self._own_parts.values()), 2, dtype)
             first = min(self._own_parts)
-            norms[first:first + len(own)] = torch.stack(own)
+            norms[first : first + len(own)] = torch.stack(own)
 
     def gather(self, squares: torch.Tensor, wait_for_squares: Wait) -> None:
         """Starts the all-gather, and makes the gradients late. `squares` will have their squared norms."""
@@ -160,8 +162,10 @@ class Bucket(late.Owner):
         try:
             self._wait_for_mean()
         except RuntimeError as error:
-            raise BucketError("defer_updates has not received the last step's gradients, perhaps because another "
-                              f"rank has ended: return to a checkpoint ({error})") from error
+            raise BucketError(
+                "defer_updates has not received the last step's gradients, perhaps because another "
+                f"rank has ended: return to a checkpoint ({error})"
+            ) from error
 
     def _apply(self) -> None:
         try:
@@ -237,6 +241,6 @@ def _parts_in_row(rows: torch.Tensor, row: int, sizes: list[int]) -> dict[int, t
     for place, size in enumerate(sizes):
         end = begin + size
         if end > 0 and begin < width:
-            parts[place] = rows[row, max(begin, 0):end]
+            parts[place] = rows[row, max(begin, 0) : end]
         begin = end
     return parts

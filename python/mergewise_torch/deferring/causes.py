@@ -28,8 +28,10 @@ class Cause(enum.Enum):
     INFERENCE = "a module in evaluation mode needs all its weights at once"
     READ_AT_ONCE = "the forward pass reads all deferred weights before it computes with them"
     COLLECTIVE = "a collective in DDP's process group, of your code or its framework, waits behind the all-gathers"
-    BUFFERS = ("DDP's broadcast of the buffers would wait behind the all-gathers: pass forward_sync_buffers=False to "
-               "DDP, or broadcast_buffers=False if your PyTorch lacks that argument")
+    BUFFERS = (
+        "DDP's broadcast of the buffers would wait behind the all-gathers: pass forward_sync_buffers=False to "
+        "DDP, or broadcast_buffers=False if your PyTorch lacks that argument"
+    )
 
 
 class Loss(NamedTuple):

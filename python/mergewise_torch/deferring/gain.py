@@ -65,5 +65,7 @@ class Gain:
     def give_up(self, rank: int, loss: Loss) -> None:
         self.is_given_up = True
         if self.should_log:
-            output.warn(f"defer_updates returns to DDP's all-reduce on all ranks: rank {rank} keeps losing the gain, "
-                        f"because {loss}.")
+            output.warn(
+                f"defer_updates returns to DDP's all-reduce on all ranks: rank {rank} keeps losing the gain, "
+                f"because {loss}."
+            )

@@ -37,8 +37,14 @@ class DeferringHook:
     and whether the bucket is the last one.
     """
 
-    def __init__(self, ddp: DistributedDataParallel, link: Link, defers: Callable[[float, bool], bool],
-                 optimizers: Sequence[weakref.ref[torch.optim.Optimizer]], gain: Gain) -> None:
+    def __init__(
+        self,
+        ddp: DistributedDataParallel,
+        link: Link,
+        defers: Callable[[float, bool], bool],
+        optimizers: Sequence[weakref.ref[torch.optim.Optimizer]],
+        gain: Gain,
+    ) -> None:
         self.link = link
         self.weights = reduced.parameters_of(ddp)
         self._defers = defers
@@ -201,8 +207,10 @@ def _before_accumulation(reference: weakref.ref[Bucket], place: int, _gradients:
     if bucket is None or (bucket.state is State.SETTLED and not bucket.places):
         return
     if type(bucket.weights[place]) is late.LateWeight:
-        raise BucketError("a weight was used before its deferred update, by a compiled extension or by a forward "
-                          "pass before the optimizer's step: train without defer_updates")
+        raise BucketError(
+            "a weight was used before its deferred update, by a compiled extension or by a forward "
+            "pass before the optimizer's step: train without defer_updates"
+        )
     if bucket.gain.has_forward:
         bucket.settle()
     else:

@@ -18,9 +18,31 @@ from mergewise_torch.deferring import modules
 from mergewise_torch.deferring.causes import Cause, Loss
 from mergewise_torch.deferring.delay import Delay
 
-_METADATA = {getattr(torch.Tensor, name) for name in (
-    "grad", "grad_fn", "requires_grad", "requires_grad_", "is_leaf", "shape", "size", "stride", "ndim", "dim", "numel",
-    "element_size", "nbytes", "dtype", "is_floating_point", "is_complex", "device", "is_cuda", "layout", "is_sparse")}
+_METADATA = {
+    getattr(torch.Tensor, name)
+    for name in (
+        "grad",
+        "grad_fn",
+        "requires_grad",
+        "requires_grad_",
+        "is_leaf",
+        "shape",
+        "size",
+        "stride",
+        "ndim",
+        "dim",
+        "numel",
+        "element_size",
+        "nbytes",
+        "dtype",
+        "is_floating_point",
+        "is_complex",
+        "device",
+        "is_cuda",
+        "layout",
+        "is_sparse",
+    )
+}
 _GRAD: Any = torch.Tensor.grad
 
 owners: dict[int, Owner] = {}  # by the id of each late tensor

@@ -106,8 +106,9 @@ class GlooLink(Link):
             for work in works:
                 work.wait()
 
-    def _start_segment(self, incoming: torch.Tensor, source: int, outgoing: torch.Tensor,
-                       target: int) -> list[dist.Work]:
+    def _start_segment(
+        self, incoming: torch.Tensor, source: int, outgoing: torch.Tensor, target: int
+    ) -> list[dist.Work]:
         """Starts the transfers of one segment, and returns them in the order in which to wait for them."""
         gloo = self._group
         segment = [gloo.recv([incoming], source, 0), gloo.send([outgoing], target, 0)]

@@ -90,8 +90,10 @@ class Readers:
         self.read_unseen.update(map(id, weights))
         late.finish()
         name = next((name for name, weight in ddp.module.named_parameters() if weight is weights[0]), "a weight")
-        raise BucketError(f"{name} was used before its deferred update, by a compiled extension, TorchScript or an "
-                          "autograd.Function: call finish() before that code runs, or train without defer_updates")
+        raise BucketError(
+            f"{name} was used before its deferred update, by a compiled extension, TorchScript or an "
+            "autograd.Function: call finish() before that code runs, or train without defer_updates"
+        )
 
 
 def _read_during(delays: list[Delay], output: object) -> list[torch.Tensor]:

@@ -12,8 +12,12 @@ COMPRESSED_TYPES = (torch.float32, torch.float16, torch.bfloat16)
 MESSAGE_ALIGNMENT = 8
 
 
-def launch(function: Callable[..., None], device: torch.device, call: library.Call | library.Carry | library.BlocksCall,
-           *handle: ctypes.c_void_p) -> None:
+def launch(
+    function: Callable[..., None],
+    device: torch.device,
+    call: library.Call | library.Carry | library.BlocksCall,
+    *handle: ctypes.c_void_p,
+) -> None:
     if device.type != "cuda":
         return function(*handle, ctypes.byref(call))
     with torch.cuda.device(device):
@@ -21,15 +25,23 @@ def launch(function: Callable[..., None], device: torch.device, call: library.Ca
         function(*handle, ctypes.byref(call))
 
 
-def checked_pointer(what: str, tensor: torch.Tensor, dtype: torch.dtype, elements: int, device: torch.device,
-                    alignment: int = MESSAGE_ALIGNMENT) -> int:
+def checked_pointer(
+    what: str,
+    tensor: torch.Tensor,
+    dtype: torch.dtype,
+    elements: int,
+    device: torch.device,
+    alignment: int = MESSAGE_ALIGNMENT,
+) -> int:
     if not isinstance(tensor, torch.Tensor):
         raise TypeError(f"the {what} is a {type(tensor).__name__}, expected a tensor")
     if tensor.layout != torch.strided or not tensor.is_contiguous():
         raise ValueError(f"the {what} is sparse or has gaps, expected a contiguous tensor")
     if (tensor.dtype, tensor.device, tensor.numel()) != (dtype, device, elements):
-        raise ValueError(f"the {what} has {tensor.numel()} elements of {tensor.dtype} on {tensor.device}, "
-                         f"expected {elements} of {dtype} on {device}")
+        raise ValueError(
+            f"the {what} has {tensor.numel()} elements of {tensor.dtype} on {tensor.device}, "
+            f"expected {elements} of {dtype} on {device}"
+        )
     pointer: int = tensor.data_ptr()
     if elements > 0 and pointer == 0:
         raise ValueError(f"the {what} has no memory of its own, expected a plain tensor")

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds and loads the shared libraries with the compression kernels. kernels/capi/mergewise.h declares their functions.
-"""
+"""Finds and loads the shared libraries with the compression kernels. kernels/capi/mergewise.h declares their functions."""
 
 import ctypes
 import functools
@@ -19,26 +18,63 @@ BAD_INPUT = 1
 
 
 class Format(ctypes.Structure):
-    _fields_ = [(name, c_uint64) for name in ("message_bytes", "scratch_bytes", "shared_scratch_bytes", "layout_bytes",
-                                              "state_floats", "summed_as")]
+    _fields_ = [
+        (name, c_uint64)
+        for name in (
+            "message_bytes",
+            "scratch_bytes",
+            "shared_scratch_bytes",
+            "layout_bytes",
+            "state_floats",
+            "summed_as",
+        )
+    ]
 
 
 class Call(ctypes.Structure):
-    _fields_ = [("values", c_void_p), ("state", c_void_p), ("messages", c_void_p), ("scratch", c_void_p),
-                ("shared_scratch", c_void_p), ("stream", c_void_p), ("device", c_int32), ("iteration", c_uint32),
-                ("rank", c_uint32)]
+    _fields_ = [
+        ("values", c_void_p),
+        ("state", c_void_p),
+        ("messages", c_void_p),
+        ("scratch", c_void_p),
+        ("shared_scratch", c_void_p),
+        ("stream", c_void_p),
+        ("device", c_int32),
+        ("iteration", c_uint32),
+        ("rank", c_uint32),
+    ]
 
 
 class Carry(ctypes.Structure):
-    _fields_ = [("state", c_void_p), ("copy", c_void_p), ("floats", c_uint64), ("finite", c_void_p),
-                ("ratio", c_void_p), ("stream", c_void_p), ("device", c_int32)]
+    _fields_ = [
+        ("state", c_void_p),
+        ("copy", c_void_p),
+        ("floats", c_uint64),
+        ("finite", c_void_p),
+        ("ratio", c_void_p),
+        ("stream", c_void_p),
+        ("device", c_int32),
+    ]
 
 
 class BlocksCall(ctypes.Structure):
-    _fields_ = [("layout", c_void_p), ("input", c_void_p), ("output", c_void_p), ("stream", c_void_p),
-                ("seed", c_uint64), ("stride", c_uint64), ("step", c_uint32), ("sender", c_uint32),
-                ("first_share", c_uint32), ("share_count", c_uint32), ("inputs", c_uint32), ("factor", c_float),
-                ("device", c_int32), ("dtype", c_uint32), ("is_sum", c_uint32)]
+    _fields_ = [
+        ("layout", c_void_p),
+        ("input", c_void_p),
+        ("output", c_void_p),
+        ("stream", c_void_p),
+        ("seed", c_uint64),
+        ("stride", c_uint64),
+        ("step", c_uint32),
+        ("sender", c_uint32),
+        ("first_share", c_uint32),
+        ("share_count", c_uint32),
+        ("inputs", c_uint32),
+        ("factor", c_float),
+        ("device", c_int32),
+        ("dtype", c_uint32),
+        ("is_sum", c_uint32),
+    ]
 
 
 CHECKED: dict[str, list[type]] = {
@@ -60,9 +96,12 @@ def directories() -> list[Path]:
         return [Path(named)]
     modules = Path(__file__).resolve().parents[2]
     programs = [next(binaries_at([name]), None) for name in (os.environ.get("MERGEWISE_PROGRAM"), "mergewise") if name]
-    return [modules / "mergewise/lib", modules.parent / "build/release/lib",
-            *(Path(binary).resolve().parent.parent / "lib" for binary in programs if binary),
-            modules.parent / "build/lib"]
+    return [
+        modules / "mergewise/lib",
+        modules.parent / "build/release/lib",
+        *(Path(binary).resolve().parent.parent / "lib" for binary in programs if binary),
+        modules.parent / "build/lib",
+    ]
 
 
 def check_device(device: torch.device) -> None:
@@ -75,8 +114,10 @@ def why_unsupported(device_type: str) -> str:
     """Returns why no build has kernels for such a device, or "" if a build can have them."""
     # PyTorch for ROCm calls its devices "cuda" too.
     if device_type == "cuda" and torch.version.hip:
-        return (f"the gradients are on an AMD GPU (ROCm {torch.version.hip}), but the compression kernels run only on "
-                "NVIDIA GPUs and on CPUs")
+        return (
+            f"the gradients are on an AMD GPU (ROCm {torch.version.hip}), but the compression kernels run only on "
+            "NVIDIA GPUs and on CPUs"
+        )
     if device_type not in FILES:
         return f"the gradients are on a device of type '{device_type}', but the compression kernels run on cpu and cuda"
     return ""
@@ -96,7 +137,8 @@ def find(device_type: str) -> Path:
     with_nvcc = ", built where there is nvcc" if device_type == "cuda" else ""
     raise CompressionError(
         f"compression needs {name}, which is not in {' or '.join(map(str, places))}: compile it with "
-        f"`pip install CLONE`{with_nvcc}, or name the library's directory in MERGEWISE_LIBRARIES")
+        f"`pip install CLONE`{with_nvcc}, or name the library's directory in MERGEWISE_LIBRARIES"
+    )
 
 
 @functools.cache
@@ -109,8 +151,10 @@ def load(device_type: str) -> ctypes.CDLL:
     except (OSError, AttributeError) as error:
         raise CompressionError(f"{path} cannot be loaded ({error}): install or build mergewise again") from None
     if interface != INTERFACE:
-        raise CompressionError(f"{path} has interface {interface}, expected {INTERFACE}: install or build the same "
-                               "version of mergewise as that of mergewise_torch")
+        raise CompressionError(
+            f"{path} has interface {interface}, expected {INTERFACE}: install or build the same "
+            "version of mergewise as that of mergewise_torch"
+        )
 
     def check(status: object, *_: object) -> None:
         if status != 0:

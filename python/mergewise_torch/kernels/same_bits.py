@@ -23,5 +23,7 @@ def require(compressor: str, device: torch.device, results_on: Callable[[torch.d
             return
     except CompressionError as error:
         raise CompressionError(f"{check} could not run: {error}") from None
-    raise CompressionError(f"{check} found that {words} differ from the CPU's: train without the hook, and report "
-                           "this with the output of gpu_check.sh")
+    raise CompressionError(
+        f"{check} found that {words} differ from the CPU's: train without the hook, and report "
+        "this with the output of gpu_check.sh"
+    )

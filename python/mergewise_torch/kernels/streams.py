@@ -52,4 +52,5 @@ def refuse_capture(buffer: torch.Tensor) -> None:
         raise CompressionError(
             "the compression hook cannot be captured in a CUDA graph, whose replays would repeat one step's random "
             "draws, loss scale and step count: capture only the model, as torch.cuda.make_graphed_callables() "
-            "does before DDP wraps it, or train without the hook")
+            "does before DDP wraps it, or train without the hook"
+        )

@@ -22,13 +22,22 @@ from mergewise_torch.policies import arguments
 from mergewise_torch.policies.without_search import WithoutSearch
 from mergewise_torch.tuning_result import Tuning
 
-SCALER_NOT_PASSED = ("this process has a GradScaler, without which the compressor's error feedback can follow neither "
-                     "the loss scale nor skipped steps: pass it to compress_gradients() as scaler=, or use 'int8'")
+SCALER_NOT_PASSED = (
+    "this process has a GradScaler, without which the compressor's error feedback can follow neither "
+    "the loss scale nor skipped steps: pass it to compress_gradients() as scaler=, or use 'int8'"
+)
 
 
-def start_compressing(model: nn.Module, spec: str, resume: str | os.PathLike[str] | None,
-                      process_group: dist.ProcessGroup | None, scaler: torch.amp.GradScaler | None, start: int,
-                      as_optimizer: bool, options: dict[str, Any]) -> Tuning:
+def start_compressing(
+    model: nn.Module,
+    spec: str,
+    resume: str | os.PathLike[str] | None,
+    process_group: dist.ProcessGroup | None,
+    scaler: torch.amp.GradScaler | None,
+    start: int,
+    as_optimizer: bool,
+    options: dict[str, Any],
+) -> Tuning:
     with arguments.arguments_of(AlwaysCompress.name):
         source = arguments.checked_source(model, resume)
         start, enabled = call.checked_start(start), call.enabled_scaler(scaler)
@@ -56,8 +65,9 @@ class AlwaysCompress(WithoutSearch):
             self.outcome = replace(outcome, buckets=saved.outcome.buckets)
         else:
             self.outcome = replace(outcome, buckets={"bucket_cap_mb_list": caps} if caps else {})
-        self._attachment.installer.install(ddp, self.outcome.setup(self.request), self,
-                                 saved if isinstance(saved, Saved) else None)
+        self._attachment.installer.install(
+            ddp, self.outcome.setup(self.request), self, saved if isinstance(saved, Saved) else None
+        )
 
     def take_effect_in_fsdp(self, saved: Saved | MergewiseError | None, should_log: bool) -> None:
         self._attachment.replicas.use(self.request.compress, saved if isinstance(saved, Saved) else None)
@@ -81,8 +91,11 @@ class AlwaysCompress(WithoutSearch):
         output.info(self.text)
         if (hook := self._attachment.compressor.hook) is not None:
             # A framework makes its GradScaler out of the user's sight.
-            lacks_scaler = hook.compress.has_residuals and hook.compress.scaler is None and any(
-                scaler.is_enabled() for scaler in live_objects(torch.amp.GradScaler))
+            lacks_scaler = (
+                hook.compress.has_residuals
+                and hook.compress.scaler is None
+                and any(scaler.is_enabled() for scaler in live_objects(torch.amp.GradScaler))
+            )
             for caveat in hook.caveats + [SCALER_NOT_PASSED] * lacks_scaler:
                 output.warn(f"{caveat}.")
 

@@ -15,8 +15,10 @@ from mergewise_torch.attachment.attachment import Attachment, attachment_of
 from mergewise_torch.attachment.checkpoint import Source
 from mergewise_torch.compressing.call import enabled_scaler
 
-NO_SEARCH = ("compress_gradients compresses this model, so tune does not search: to have the buckets planned for the "
-             "compressor, call only tune(model, compress=...).")
+NO_SEARCH = (
+    "compress_gradients compresses this model, so tune does not search: to have the buckets planned for the "
+    "compressor, call only tune(model, compress=...)."
+)
 
 
 @contextlib.contextmanager

@@ -32,8 +32,10 @@ if TYPE_CHECKING:
 
 BUCKETS = 16  # without a plan
 WRAPPERS = ("AcceleratedOptimizer", "LightningOptimizer")
-NO_PLAN = ("defer_updates without a plan can be much slower than DDP on NCCL, above all with several GPUs in a node: "
-           "pass the file of `mergewise plan --strategy deferred_gather -o plan.json` as plan=.")
+NO_PLAN = (
+    "defer_updates without a plan can be much slower than DDP on NCCL, above all with several GPUs in a node: "
+    "pass the file of `mergewise plan --strategy deferred_gather -o plan.json` as plan=."
+)
 
 
 def start_deferring(model: nn.Module, optimizer: Any, plan: object) -> DeferredUpdates:
@@ -44,8 +46,11 @@ def start_deferring(model: nn.Module, optimizer: Any, plan: object) -> DeferredU
             raise TypeError(f"optimizer is a {type(optimizer).__name__}, expected an optimizer or a list of optimizers")
         deferral = Deferral(list(map(_unwrapped, given)), None if plan is None else DeferringPlan(plan))
     calls = attachment_of(model).calls
-    if (latest := calls.latest) is not None and latest.request.defer is None and (
-            calls.attachment.is_in_use or (not latest.done and (latest.request.searches or latest.request.compress))):
+    if (
+        (latest := calls.latest) is not None
+        and latest.request.defer is None
+        and (calls.attachment.is_in_use or (not latest.done and (latest.request.searches or latest.request.compress)))
+    ):
         text = f"{Defer.name} has no effect: {latest.name} was called for this model."
         calls.warn_once(text)
         return DeferredUpdates(Tuning(True, text))

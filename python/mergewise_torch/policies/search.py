@@ -30,16 +30,36 @@ from mergewise_torch.tuning_result import Tuning
 
 # `mergewise plan --export ddp` accepts these strategies. They are listed here because only rank 0 needs the binary, and
 # all ranks must raise the same error.
-STRATEGIES = ("wfbp", "single", "ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "robust",
-              "megatron", "deepspeed", "xla", "saturation")
+STRATEGIES = (
+    "wfbp",
+    "single",
+    "ddp",
+    "mg_wfbp",
+    "omgs",
+    "mergecomp",
+    "tuned",
+    "optimal",
+    "robust",
+    "megatron",
+    "deepspeed",
+    "xla",
+    "saturation",
+)
 OPTIMIZERS = ("dgc", "signsgd", "signum")
-NO_LIST_TO_PIN = ("Under torch.compile there is no list to pin, since DDP would also split the graph by it: keep the "
-                  "call of tune.")
+NO_LIST_TO_PIN = (
+    "Under torch.compile there is no list to pin, since DDP would also split the graph by it: keep the call of tune."
+)
 TUNE_DECIDES = "tune replaces the call of compress_gradients, so the training is compressed only if tune decides so."
 
 
-def start_tuning(model: nn.Module, steps: int, strategy: str | None, compress: str | None,
-                 resume: str | os.PathLike[str] | None, **hook_arguments: Any) -> Tuning:
+def start_tuning(
+    model: nn.Module,
+    steps: int,
+    strategy: str | None,
+    compress: str | None,
+    resume: str | os.PathLike[str] | None,
+    **hook_arguments: Any,
+) -> Tuning:
     no_kernels = ""
     with arguments.arguments_of(Search.name):
         source, request = arguments.checked_source(model, resume), _checked(steps, strategy)
@@ -49,8 +69,12 @@ def start_tuning(model: nn.Module, steps: int, strategy: str | None, compress: s
             no_kernels = str(error)
     attachment = arguments.attachment_with(model, hook_arguments["scaler"])
     calls, latest = attachment.calls, attachment.calls.latest
-    if (latest is None or latest.request.searches or latest.request.compress is None
-            or (latest.done and latest.outcome is None and not attachment.installer.wanted.compress)):
+    if (
+        latest is None
+        or latest.request.searches
+        or latest.request.compress is None
+        or (latest.done and latest.outcome is None and not attachment.installer.wanted.compress)
+    ):
         return calls.call(Search, request, source, no_kernels)
     if compress is None:  # This call must not switch off compress_gradients().
         calls.warn_once(arguments.NO_SEARCH)
@@ -69,23 +93,33 @@ def _checked(steps: object, strategy: object) -> Request:
     name = strategy.strip().lower().replace("-", "_") if isinstance(strategy, str) else None
     if strategy is not None and name not in STRATEGIES:
         raise (ValueError if isinstance(strategy, str) else TypeError)(
-            f"strategy is {strategy!r}, expected None or one whose plan DDP can send: {', '.join(STRATEGIES)}")
+            f"strategy is {strategy!r}, expected None or one whose plan DDP can send: {', '.join(STRATEGIES)}"
+        )
     return Request(int(steps), name)
 
 
-def checked_compress(compress: str | None, scaler: torch.amp.GradScaler | None = None,
-                     process_group: dist.ProcessGroup | None = None, start: int = 0, **options: Any) -> Compress | None:
+def checked_compress(
+    compress: str | None,
+    scaler: torch.amp.GradScaler | None = None,
+    process_group: dist.ProcessGroup | None = None,
+    start: int = 0,
+    **options: Any,
+) -> Compress | None:
     """Returns None if there is no compressor. Missing kernels raise CompressionError."""
     if compress is None:
         if name := next(iter(options), "start" if start else ""):
-            raise TypeError(f"there is no argument {name!r} without a compressor, expected steps, strategy, resume, "
-                            "or compress with its options")
+            raise TypeError(
+                f"there is no argument {name!r} without a compressor, expected steps, strategy, resume, "
+                "or compress with its options"
+            )
         return None
     options.pop("as_optimizer", None)
     start, scaler, settings = call.checked_start(start), call.enabled_scaler(scaler), settings_of(compress, **options)
     if settings.id in OPTIMIZERS:
-        raise ValueError(f"'{settings.id}' needs other optimizer settings than the dense steps of the search: "
-                         "register it with mergewise_torch.compression(), or use topk, onebit or ef_signsgd")
+        raise ValueError(
+            f"'{settings.id}' needs other optimizer settings than the dense steps of the search: "
+            "register it with mergewise_torch.compression(), or use topk, onebit or ef_signsgd"
+        )
     scaler = None if settings.bits else scaler  # int8 and int4 keep nothing that depends on the loss scale.
     return None if settings.id == "none" else Compress(settings, scaler, process_group, start)
 
@@ -124,8 +158,10 @@ class Search(Policy):
         outcome, self.outcome = self.outcome, None
         if outcome is None or not outcome.compressed:
             return self.failed(reason, should_log)
-        self.end(f"tune cannot resume, so no step is compressed and the saved residuals are not used: {reason}.",
-                 warns=should_log)
+        self.end(
+            f"tune cannot resume, so no step is compressed and the saved residuals are not used: {reason}.",
+            warns=should_log,
+        )
 
     def before_forward(self, ddp: DistributedDataParallel) -> None:
         if self.done:
@@ -167,8 +203,9 @@ class Search(Policy):
 
     def stepped_without_wrapper(self, parameters: list[nn.Parameter], should_log: bool) -> None:
         alone = support.is_alone()
-        self.declined(support.SINGLE_RANK if alone else "the model is trained without DistributedDataParallel",
-                      should_log)
+        self.declined(
+            support.SINGLE_RANK if alone else "the model is trained without DistributedDataParallel", should_log
+        )
 
     def declined(self, reason: str, should_log: bool) -> None:
         self.end(f"tune leaves this training as it is: {reason}.{self._lossy_steps(True)}")
@@ -176,13 +213,16 @@ class Search(Policy):
             output.info(self.text)
 
     def failed(self, reason: str, should_log: bool) -> None:
-        self.end(f"tune gave up, and training continues with its own buckets: {reason}.{self._lossy_steps(True)}",
-                 warns=should_log)
+        self.end(
+            f"tune gave up, and training continues with its own buckets: {reason}.{self._lossy_steps(True)}",
+            warns=should_log,
+        )
 
     def unfinished_text(self) -> str:
-        return (f"tune left the buckets as they were: the process ended after {self._steps_made} steps of this model "
-                f"under DistributedDataParallel, and the search may take {self.request.steps}."
-                + self._lossy_steps(False))
+        return (
+            f"tune left the buckets as they were: the process ended after {self._steps_made} steps of this model "
+            f"under DistributedDataParallel, and the search may take {self.request.steps}." + self._lossy_steps(False)
+        )
 
     def _lossy_steps(self, continues: bool) -> str:
         lossy, compress = self._attachment.traffic.counters.lossy_steps, self.request.compress

@@ -16,16 +16,25 @@ from mergewise_torch.attachment.policy import Policy
 from mergewise_torch.attachment.setup import Request
 from mergewise_torch.tuning_result import Tuning
 
-NO_WRAPPER = ("an optimizer step was made without a pass through DistributedDataParallel or fully_shard(): call the "
-              "wrapper, and neither its forward() nor the module in it")
+NO_WRAPPER = (
+    "an optimizer step was made without a pass through DistributedDataParallel or fully_shard(): call the "
+    "wrapper, and neither its forward() nor the module in it"
+)
 
 
 class WithoutSearch(Policy):
     def __init__(self, attachment: Attachment, tuning: Tuning, request: Request, source: Source | None) -> None:
         super().__init__(attachment, tuning, request, source)
         model = attachment.model()
-        self._earlier_gradients = [weakref.ref(parameter.grad) for parameter in model.parameters()
-                                   if parameter.is_leaf and parameter.grad is not None] if model is not None else []
+        self._earlier_gradients = (
+            [
+                weakref.ref(parameter.grad)
+                for parameter in model.parameters()
+                if parameter.is_leaf and parameter.grad is not None
+            ]
+            if model is not None
+            else []
+        )
 
     def before_forward(self, ddp: DistributedDataParallel) -> None:
         """The attachment keeps the setup by itself."""
@@ -40,8 +49,11 @@ class WithoutSearch(Policy):
         before training, to create the optimizer's state.
         """
         earlier = {id(reference()) for reference in self._earlier_gradients}
-        gradients = [parameter.grad for parameter in parameters
-                     if parameter.grad is not None and id(parameter.grad) not in earlier]
+        gradients = [
+            parameter.grad
+            for parameter in parameters
+            if parameter.grad is not None and id(parameter.grad) not in earlier
+        ]
         if any(gradient.is_sparse or internals.local_part(gradient).any() for gradient in gradients):
             self._tell(support.SINGLE_RANK if support.is_alone() else NO_WRAPPER, should_log)
             self._attachment.calls.refresh()

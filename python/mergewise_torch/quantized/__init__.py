@@ -14,5 +14,17 @@ from mergewise_torch.quantized.seeds import checksum_of, seed_of
 from mergewise_torch.quantized.simulated import simulated_all_reduce
 from mergewise_torch.quantized.topology import Topology
 
-__all__ = ["BITS", "Kernels", "Layout", "Peers", "PortableKernels", "QuantizedAllReduce", "Topology", "checksum_of",
-           "kernels_for", "seed_of", "self_check", "simulated_all_reduce"]
+__all__ = [
+    "BITS",
+    "Kernels",
+    "Layout",
+    "Peers",
+    "PortableKernels",
+    "QuantizedAllReduce",
+    "Topology",
+    "checksum_of",
+    "kernels_for",
+    "seed_of",
+    "self_check",
+    "simulated_all_reduce",
+]

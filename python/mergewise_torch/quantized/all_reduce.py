@@ -62,8 +62,14 @@ class QuantizedAllReduce:
     `ids` are the tensors' indices in the model. With the seed and the step, they determine the random draws.
     """
 
-    def __init__(self, peers: Peers, bits: int, sizes: Sequence[int], ids: Sequence[int] | None = None,
-                 dtype: torch.dtype = torch.float32) -> None:
+    def __init__(
+        self,
+        peers: Peers,
+        bits: int,
+        sizes: Sequence[int],
+        ids: Sequence[int] | None = None,
+        dtype: torch.dtype = torch.float32,
+    ) -> None:
         if dtype not in COMPRESSED_TYPES:
             raise ValueError(f"the type is {dtype}, expected one of {', '.join(map(str, COMPRESSED_TYPES))}")
         self.layout = Layout(bits, sizes, peers.topology.ranks, ids)
@@ -90,14 +96,20 @@ class QuantizedAllReduce:
         if self._buffers is not None:
             return
         local_ranks, prepare = len(self._neighbours), self._peers.transport.prepare
-        slices = torch.empty((local_ranks, self._slice_sizes[self._local] if local_ranks > 1 else 0),
-                             dtype=self._dtype, device=self._peers.device)
+        slices = torch.empty(
+            (local_ranks, self._slice_sizes[self._local] if local_ranks > 1 else 0),
+            dtype=self._dtype,
+            device=self._peers.device,
+        )
         received, message = self.kernels.new_shares(self._senders), self.kernels.new_shares(self.layout.shares)
-        own_slice = message[self._first_share:self._first_share + self._senders]
+        own_slice = message[self._first_share : self._first_share + self._senders]
         self._route = _Route(
-            own_slice, own_slice[self._sender], prepare(Stage(self._partners, received, own_slice, is_round=True)),
+            own_slice,
+            own_slice[self._sender],
+            prepare(Stage(self._partners, received, own_slice, is_round=True)),
             prepare(Stage(self._partners, own_slice, is_round=True)),
-            prepare(Stage(self._neighbours, message.view(local_ranks, -1))) if local_ranks > 1 else None)
+            prepare(Stage(self._neighbours, message.view(local_ranks, -1))) if local_ranks > 1 else None,
+        )
         self._buffers = _Buffers(slices, received, message)
 
     def release(self) -> None:
@@ -125,16 +137,32 @@ class QuantizedAllReduce:
         ((compress, first), *later), decompress = self._chain(tensor, 0, 0, True)
         return compress, lambda: self._peers.transport.run([(_nothing, first), *later], lambda: tensor), decompress
 
-    def _chain(self, tensor: torch.Tensor, seed: int, step: int,
-               mean: bool) -> tuple[list[tuple[Kernel, Any]], Callable[[], torch.Tensor]]:
+    def _chain(
+        self, tensor: torch.Tensor, seed: int, step: int, mean: bool
+    ) -> tuple[list[tuple[Kernel, Any]], Callable[[], torch.Tensor]]:
         self.allocate()
         buffers, route, flat = self._buffers, self._route, tensor.detach().view(-1)
         assert buffers is not None and route is not None
-        encode = partial(self.kernels.encode, flat if route.gather is None else buffers.slices, route.own_slice,
-                         seed=seed, step=step, sender=self._sender, first_share=self._first_share,
-                         share_count=self._senders, scale=1 / len(self._neighbours) if mean else 1)
-        reduce = partial(self.kernels.reduce, buffers.received, route.own_share, seed=seed, step=step,
-                         share=self._first_share + self._sender, divisor=self._senders if mean else 1)
+        encode = partial(
+            self.kernels.encode,
+            flat if route.gather is None else buffers.slices,
+            route.own_slice,
+            seed=seed,
+            step=step,
+            sender=self._sender,
+            first_share=self._first_share,
+            share_count=self._senders,
+            scale=1 / len(self._neighbours) if mean else 1,
+        )
+        reduce = partial(
+            self.kernels.reduce,
+            buffers.received,
+            route.own_share,
+            seed=seed,
+            step=step,
+            share=self._first_share + self._sender,
+            divisor=self._senders if mean else 1,
+        )
 
         def decode() -> torch.Tensor:
             self.kernels.decode(buffers.message, flat, mean=mean)
@@ -150,8 +178,10 @@ class QuantizedAllReduce:
     def _check(self, tensor: torch.Tensor, seed: int, step: int) -> None:
         expected = self.layout.elements, self._dtype, self._peers.device
         if (tensor.numel(), tensor.dtype, tensor.device) != expected or not tensor.is_contiguous():
-            raise ValueError(f"the tensor has {tensor.numel()} elements of {tensor.dtype} on {tensor.device}, expected "
-                             f"{expected[0]} contiguous ones of {expected[1]} on {expected[2]}")
+            raise ValueError(
+                f"the tensor has {tensor.numel()} elements of {tensor.dtype} on {tensor.device}, expected "
+                f"{expected[0]} contiguous ones of {expected[1]} on {expected[2]}"
+            )
         require_within(("the seed", seed, 0, 2**64), ("the step", step, 0, 2**32))
         if tensor.is_cuda:
             refuse_capture(tensor)

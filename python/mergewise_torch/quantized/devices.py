@@ -35,8 +35,10 @@ def has_kernels(device: torch.device) -> bool:
         cause = library.why_unsupported(device.type) or str(error)
         if cause not in _told:
             _told.add(cause)
-            caveat = (f"int8 and int4 run in plain PyTorch operations on {device}, which is slower but gives the same "
-                      f"gradients, because {cause}")
+            caveat = (
+                f"int8 and int4 run in plain PyTorch operations on {device}, which is slower but gives the same "
+                f"gradients, because {cause}"
+            )
             warnings.warn(NoKernelsWarning(caveat), stacklevel=2)
         return False
     return True
@@ -81,7 +83,7 @@ def _results(kernels: Kernels) -> Iterator[tuple[str, torch.Tensor]]:
     kernels.decode(result, values[0])
     yield "mean", values[0]
     for dtype in (torch.float16, torch.bfloat16):
-        halves = values[1].view(dtype)[:layout.elements]
+        halves = values[1].view(dtype)[: layout.elements]
         kernels.decode(result, halves)
         yield f"mean in {dtype}", values[1]
         kernels.encode(halves, message, seed=5, step=6, sender=0)

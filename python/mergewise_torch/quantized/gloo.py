@@ -41,8 +41,9 @@ class GlooMessages:
         self._device = device
         # new_group() would be a collective of the whole job, or else change the names of the user's later groups.
         store = dist.PrefixStore(f"mergewise/{name}", internals.default_store())
-        self._gloo = dist.ProcessGroupGloo(store, group.rank(), group.size(),
-                                           timedelta(seconds=internals.timeout_of(group, device)))
+        self._gloo = dist.ProcessGroupGloo(
+            store, group.rank(), group.size(), timedelta(seconds=internals.timeout_of(group, device))
+        )
         latency = round_trip_seconds(self._gloo) if spans_hosts else None
         self._paces = [None if latency is None else Pace(latency) for _ in range(MOST_STAGES)]
         self._failure = ""
@@ -64,8 +65,12 @@ class GlooMessages:
         self._threads.add(running)
         return future
 
-    def _advance(self, chain: Sequence[tuple[Kernel, Transfer]], finish: Callable[[], torch.Tensor],
-                 outcome: Future[torch.Tensor]) -> Chain:
+    def _advance(
+        self,
+        chain: Sequence[tuple[Kernel, Transfer]],
+        finish: Callable[[], torch.Tensor],
+        outcome: Future[torch.Tensor],
+    ) -> Chain:
         """Begins on the caller's thread. After each yield it continues on the next thread, which may block."""
         chain[0][0]()
         prepared = torch.cuda.current_stream(self._device).record_event() if self._device.type == "cuda" else None
@@ -79,7 +84,7 @@ class GlooMessages:
                     kernel()
                 sends += transfer.run(self._gloo, index, self._paces[index] if transfer.is_round else None)
             # Both rounds stay on one thread, or the next bucket's first round would compete for the link.
-            if not (transfer.is_round and any(later.is_round for _, later in chain[index + 1:])):
+            if not (transfer.is_round and any(later.is_round for _, later in chain[index + 1 :])):
                 yield
         for work in sends:
             work.wait()
@@ -97,8 +102,11 @@ class GlooMessages:
             # All chains fail, since Gloo does not wake one that is in the middle of a send.
             for key in list(self._unfinished):
                 if (outcome := self._unfinished.pop(key, None)) is not None:
-                    outcome.set_exception(CompressionError(  # type: ignore[arg-type]
-                        f"the quantized all-reduce failed, perhaps because another rank has ended: {self._failure}"))
+                    outcome.set_exception(
+                        CompressionError(  # type: ignore[arg-type]
+                            f"the quantized all-reduce failed, perhaps because another rank has ended: {self._failure}"
+                        )
+                    )
 
     def disconnect(self) -> None:
         close_gloo_connections(self._gloo)
@@ -117,8 +125,10 @@ class _Threads:
         count = MOST_STAGES  # The two rounds share a thread, and the kernel after the last stage has one.
         self._queues: list[queue.SimpleQueue[Chain | None]] = [queue.SimpleQueue() for _ in range(count + 1)]
         # Python would wait for other threads than daemons before it calls the function that ends them.
-        self._threads = [threading.Thread(target=self._serve, args=(index,), name="mergewise-rounds", daemon=True)
-                         for index in range(count)]
+        self._threads = [
+            threading.Thread(target=self._serve, args=(index,), name="mergewise-rounds", daemon=True)
+            for index in range(count)
+        ]
         for thread in self._threads:
             thread.start()
         _pipelines.add(self)

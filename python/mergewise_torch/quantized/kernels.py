@@ -40,8 +40,18 @@ class Kernels(abc.ABC):
     def new_shares(self, count: int) -> torch.Tensor:
         return torch.empty((count, self.layout.share_bytes), dtype=torch.uint8, device=self.device)
 
-    def encode(self, values: torch.Tensor, shares: torch.Tensor, *, seed: int, step: int, sender: int,
-               first_share: int = 0, share_count: int | None = None, scale: float = 1.0) -> None:
+    def encode(
+        self,
+        values: torch.Tensor,
+        shares: torch.Tensor,
+        *,
+        seed: int,
+        step: int,
+        sender: int,
+        first_share: int = 0,
+        share_count: int | None = None,
+        scale: float = 1.0,
+    ) -> None:
         """Quantizes `values`, the elements of `share_count` shares, by default of all.
 
         If `values` has two dimensions, its rows are multiplied by `scale` and added in order, in fp32.
@@ -56,8 +66,9 @@ class Kernels(abc.ABC):
         if self.layout.blocks > 0:
             self._encode(values.view(launch.inputs, span.stop - span.start), shares.view(share_count, -1), launch)
 
-    def reduce(self, received: torch.Tensor, result: torch.Tensor, *, seed: int, step: int, share: int,
-               divisor: float) -> None:
+    def reduce(
+        self, received: torch.Tensor, result: torch.Tensor, *, seed: int, step: int, share: int, divisor: float
+    ) -> None:
         """`received` has a row for each sender's copy of a share. Quantizes their sum over `divisor` into `result`."""
         launch = Launch(share, 1, seed, step, MEAN, len(received), divisor)
         self._check(launch)
@@ -76,20 +87,26 @@ class Kernels(abc.ABC):
         checked_pointer("message", message, torch.uint8, self.layout.shares * size, self.device, SHARE_ALIGNMENT)
         self._check_values("mean", values, self.layout.elements)
         if self.layout.blocks > 0:
-            self._decode(message.view(self.layout.shares, -1), values.view(-1),
-                         Launch(0, self.layout.shares, is_sum=not mean))
+            self._decode(
+                message.view(self.layout.shares, -1), values.view(-1), Launch(0, self.layout.shares, is_sum=not mean)
+            )
 
     def _check(self, launch: Launch) -> None:
         shares = self.layout.shares
-        require_within(("the first share", launch.first_share, 0, shares),
-                       ("the number of shares", launch.share_count, 1, shares - launch.first_share + 1),
-                       ("the number of inputs", launch.inputs, 1, 2**16), ("the seed", launch.seed, 0, 2**64),
-                       ("the step", launch.step, 0, 2**32), ("the sender", launch.sender, 0, 2**32))
+        require_within(
+            ("the first share", launch.first_share, 0, shares),
+            ("the number of shares", launch.share_count, 1, shares - launch.first_share + 1),
+            ("the number of inputs", launch.inputs, 1, 2**16),
+            ("the seed", launch.seed, 0, 2**64),
+            ("the step", launch.step, 0, 2**32),
+            ("the sender", launch.sender, 0, 2**32),
+        )
 
     def _check_values(self, what: str, values: torch.Tensor, count: int) -> None:
         if values.dtype not in COMPRESSED_TYPES:
-            raise ValueError(f"the {what} has the type {values.dtype}, expected one of "
-                             f"{', '.join(map(str, COMPRESSED_TYPES))}")
+            raise ValueError(
+                f"the {what} has the type {values.dtype}, expected one of {', '.join(map(str, COMPRESSED_TYPES))}"
+            )
         checked_pointer(what, values, values.dtype, count, self.device)
 
     @abc.abstractmethod

@@ -43,8 +43,10 @@ class Layout:
 
     def span(self, first_share: int, share_count: int) -> slice:
         """Returns the elements of these shares, which may be none."""
-        return slice(self.first_element(first_share * self.share_blocks),
-                     self.first_element((first_share + share_count) * self.share_blocks))
+        return slice(
+            self.first_element(first_share * self.share_blocks),
+            self.first_element((first_share + share_count) * self.share_blocks),
+        )
 
     def first_element(self, block: int) -> int:
         """Returns the index in the bucket of the block's first element, or `elements` if the block is padding."""

@@ -20,8 +20,14 @@ class NativeKernels(Kernels):
     def __init__(self, layout: Layout, device: torch.device | str = "cpu") -> None:
         super().__init__(layout, device)
         self._library, self._handle, count = library.load(self.device.type), ctypes.c_void_p(), len(layout.sizes)
-        self._library.mw_blocks_open(layout.bits, layout.shares, count, (ctypes.c_uint64 * count)(*layout.sizes),
-                                     (ctypes.c_uint32 * count)(*layout.ids), ctypes.byref(self._handle))
+        self._library.mw_blocks_open(
+            layout.bits,
+            layout.shares,
+            count,
+            (ctypes.c_uint64 * count)(*layout.sizes),
+            (ctypes.c_uint32 * count)(*layout.ids),
+            ctypes.byref(self._handle),
+        )
         # At exit, another thread may still be decoding.
         weakref.finalize(self, self._library.mw_blocks_close, self._handle).atexit = False
         size = ctypes.c_uint64()
@@ -34,8 +40,9 @@ class NativeKernels(Kernels):
             self._address = self._table.data_ptr()
 
     def _encode(self, values: torch.Tensor, shares: torch.Tensor, launch: Launch) -> None:
-        self._run(self._library.mw_blocks_encode, values, shares, launch, stride=values.shape[1],
-                  dtype=DTYPES[values.dtype])
+        self._run(
+            self._library.mw_blocks_encode, values, shares, launch, stride=values.shape[1], dtype=DTYPES[values.dtype]
+        )
 
     def _reduce(self, received: torch.Tensor, result: torch.Tensor, launch: Launch) -> None:
         self._run(self._library.mw_blocks_reduce, received, result, launch)
@@ -43,8 +50,10 @@ class NativeKernels(Kernels):
     def _decode(self, message: torch.Tensor, values: torch.Tensor, launch: Launch) -> None:
         self._run(self._library.mw_blocks_decode, message, values, launch, dtype=DTYPES[values.dtype])
 
-    def _run(self, function: Callable[..., None], source: torch.Tensor, target: torch.Tensor, launch: Launch,
-             **fields: int) -> None:
-        call = library.BlocksCall(layout=self._address, input=source.data_ptr(), output=target.data_ptr(),
-                                  **fields, **vars(launch))
+    def _run(
+        self, function: Callable[..., None], source: torch.Tensor, target: torch.Tensor, launch: Launch, **fields: int
+    ) -> None:
+        call = library.BlocksCall(
+            layout=self._address, input=source.data_ptr(), output=target.data_ptr(), **fields, **vars(launch)
+        )
         arguments.launch(function, self.device, call, self._handle)

@@ -25,13 +25,27 @@ class Peers:
     They also do if NCCL's buffers and the caller's `buffer_bytes` do not fit on a GPU.
     """
 
-    def __init__(self, group: dist.ProcessGroup | None, device: torch.device | str, topology: str = "auto", *,
-                 checksum: int = 0, problem: str = "", buffer_bytes: int = 0) -> None:
+    def __init__(
+        self,
+        group: dist.ProcessGroup | None,
+        device: torch.device | str,
+        topology: str = "auto",
+        *,
+        checksum: int = 0,
+        problem: str = "",
+        buffer_bytes: int = 0,
+    ) -> None:
         group = internals.default_group() if group is None else group
         self.device = torch.empty(0, device=device).device
         self.rank, here = dist.get_rank(group), f"on rank {dist.get_rank()}"
-        votes = self._agree(group, agreement.Vote({"topology": topology}, problem and f"{here}, {problem}",
-                                                  {"host": topologies.this_host(), "checksum": str(checksum)}))
+        votes = self._agree(
+            group,
+            agreement.Vote(
+                {"topology": topology},
+                problem and f"{here}, {problem}",
+                {"host": topologies.this_host(), "checksum": str(checksum)},
+            ),
+        )
         hosts = [vote.offer["host"] for vote in votes]
         try:
             self.topology = Topology.of(hosts, topology)
@@ -47,8 +61,10 @@ class Peers:
         except MemoryError as error:
             problem = f"{here}, {error}"
         except RuntimeError as error:
-            problem = (f"rank {dist.get_rank()} could not open its Gloo connections ({str(error)[:300]}): check the "
-                       "limits of open files and threads")
+            problem = (
+                f"rank {dist.get_rank()} could not open its Gloo connections ({str(error)[:300]}): check the "
+                "limits of open files and threads"
+            )
         self._agree(group, agreement.Vote(problem=problem))
 
     def close(self) -> None:

@@ -39,11 +39,14 @@ class PortableKernels(Kernels):
         self._levels, self._gaps = self._table([*levels, *gaps], torch.float32).split([len(levels), len(gaps)])
         self._top_on_device = self._levels[half - 1]
         self._first_blocks, self._ids, self._words = self._table(
-            [*layout.first_blocks, *map(_signed, layout.ids), *range(HALF)], torch.int32).split(
-                [len(layout.first_blocks), len(layout.ids), HALF])
+            [*layout.first_blocks, *map(_signed, layout.ids), *range(HALF)], torch.int32
+        ).split([len(layout.first_blocks), len(layout.ids), HALF])
         # This has the last block of each tensor that does not fill it, and the elements that it lacks.
-        self._short = [(end - 1, -size % BLOCK) for end, size in zip(layout.first_blocks[1:], layout.sizes, strict=True)
-                       if size % BLOCK]
+        self._short = [
+            (end - 1, -size % BLOCK)
+            for end, size in zip(layout.first_blocks[1:], layout.sizes, strict=True)
+            if size % BLOCK
+        ]
 
     def _encode(self, values: torch.Tensor, shares: torch.Tensor, launch: Launch) -> None:
         shares.zero_()
@@ -81,7 +84,7 @@ class PortableKernels(Kernels):
     def _blocks_of(self, launch: Launch) -> range:
         """Returns the bucket's blocks in the launch's shares, which may be none."""
         first = launch.first_share * self.layout.share_blocks
-        return range(self.layout.blocks)[first:first + launch.share_count * self.layout.share_blocks]
+        return range(self.layout.blocks)[first : first + launch.share_count * self.layout.share_blocks]
 
     def _lengths(self, blocks: range) -> list[int]:
         """Cuts the blocks into runs of the bucket's elements and runs of padding, in turns. Returns their lengths."""
@@ -102,8 +105,10 @@ class PortableKernels(Kernels):
     def _parts(self, shares: torch.Tensor) -> tuple[torch.Tensor, torch.Tensor]:
         """Returns views of the packed codes and of the steps' bits, by share and by block."""
         blocks, width = self.layout.share_blocks, self.layout.level_bytes
-        return (shares[:, :blocks * width].unflatten(1, (blocks, width)),
-                shares.view(torch.int16)[:, blocks * width // 2:][:, :blocks, None])
+        return (
+            shares[:, : blocks * width].unflatten(1, (blocks, width)),
+            shares.view(torch.int16)[:, blocks * width // 2 :][:, :blocks, None],
+        )
 
     def _rectangles(self, part: torch.Tensor, chunk: slice) -> list[torch.Tensor]:
         """Returns some consecutive blocks of one of the _parts() as at most three views: the end of a share, whole
@@ -112,7 +117,7 @@ class PortableKernels(Kernels):
         views, block, each = [], chunk.start, self.layout.share_blocks
         while (left := chunk.stop - block) > 0:
             share, first = divmod(block, each)
-            views.append(part[share:share + (1 if first else max(1, left // each)), first:first + left])
+            views.append(part[share : share + (1 if first else max(1, left // each)), first : first + left])
             block += views[-1].shape[0] * views[-1].shape[1]
         return views
 

@@ -40,8 +40,10 @@ class Topology:
             by_host.setdefault(host, []).append(rank)
         counts = sorted({len(ranks) for ranks in by_host.values()})
         if wanted == "hierarchical" and len(counts) > 1:
-            raise ValueError(f"the hosts have from {counts[0]} to {counts[-1]} ranks, but topology=hierarchical needs "
-                             "the same number on each: start equally many on all hosts, or use topology=flat")
+            raise ValueError(
+                f"the hosts have from {counts[0]} to {counts[-1]} ranks, but topology=hierarchical needs "
+                "the same number on each: start equally many on all hosts, or use topology=flat"
+            )
         if wanted == "hierarchical" or (wanted == "auto" and len(by_host) > 1 and len(counts) == 1):
             return Topology(tuple(map(tuple, by_host.values())))
         return Topology(tuple((rank,) for rank in range(len(hosts))))

@@ -60,8 +60,9 @@ class Pace:
         # The largest proposal is that of the rank that has waited least for late ranks.
         self.piece_bytes = max(self.proposal, *proposals)
         weight = min(seconds / MEMORY_SECONDS, 1)
-        self.proposal = max(round((1 - weight) * self.proposal + weight * size / seconds * self._seconds),
-                            SMALLEST_PIECE)
+        self.proposal = max(
+            round((1 - weight) * self.proposal + weight * size / seconds * self._seconds), SMALLEST_PIECE
+        )
 
 
 class Transfer:
@@ -69,7 +70,7 @@ class Transfer:
         self.is_round = stage.is_round
         messages, self._own = stage.messages(rank)
         place = stage.peers.index(rank)
-        later = [*stage.peers[place + 1:], *stage.peers[:place]]
+        later = [*stage.peers[place + 1 :], *stage.peers[:place]]
         self._sends = [(peer, messages[peer][0]) for peer in later]
         self._receives = [(peer, messages[peer][1]) for peer in reversed(later)]
 
@@ -88,8 +89,9 @@ class Transfer:
         else:
             size, start = sent[0][1].numel(), time.perf_counter()
             count = max(round(size / pace.piece_bytes), 1)
-            works, proposals = _exchange(gloo, tag, _cut(sent, count), _cut(landed, count),
-                                         max(pace.piece_bytes // size, 1), pace.proposal)
+            works, proposals = _exchange(
+                gloo, tag, _cut(sent, count), _cut(landed, count), max(pace.piece_bytes // size, 1), pace.proposal
+            )
             pace.update(proposals, size * len(sent), time.perf_counter() - start)
         if self._own is not None:
             self._own[1].copy_(self._own[0])
@@ -106,8 +108,9 @@ def _cut(messages: Messages, count: int) -> Messages:
     return [(peer, piece) for peer, values in messages for piece in values.tensor_split(count)]
 
 
-def _exchange(gloo: Gloo, tag: int, sent: Messages, landed: Messages, in_flight: int,
-              proposal: int) -> tuple[list[dist.Work], list[int]]:
+def _exchange(
+    gloo: Gloo, tag: int, sent: Messages, landed: Messages, in_flight: int, proposal: int
+) -> tuple[list[dist.Work], list[int]]:
     """Returns the sends, and the proposal that came with each received piece.
 
     Gloo does not wake a receive whose sender dies in the middle of it. So a piece is followed by a short message, for
@@ -118,7 +121,7 @@ def _exchange(gloo: Gloo, tag: int, sent: Messages, landed: Messages, in_flight:
     pieces = list(zip(sent, landed, theirs.unbind(), strict=True))
     for first in range(0, len(pieces), in_flight):
         receives = []
-        for (target, piece), (source, place), trailer in pieces[first:first + in_flight]:
+        for (target, piece), (source, place), trailer in pieces[first : first + in_flight]:
             receives += [gloo.recv([place], source, tag), gloo.recv([trailer], source, tag)][::-1]
             sends += [gloo.send([piece], target, tag), gloo.send([own], target, tag)]
         for work in receives:

@@ -106,8 +106,11 @@ class Collectives:
 
     def _operations(self, peer: int, sent: torch.Tensor, received: torch.Tensor) -> list[dist.P2POp]:
         """The lower rank sends first, so that even a backend that runs a batch one by one cannot deadlock."""
-        both = [dist.P2POp(operation, values, dist.get_global_rank(self._group, peer), self._group)
-                for operation, values in ((dist.isend, sent), (dist.irecv, received)) if values.numel() > 0]
+        both = [
+            dist.P2POp(operation, values, dist.get_global_rank(self._group, peer), self._group)
+            for operation, values in ((dist.isend, sent), (dist.irecv, received))
+            if values.numel() > 0
+        ]
         return both if self._rank < peer else both[::-1]
 
 

@@ -145,15 +145,23 @@ class Ballot:
     def is_current(self) -> bool:
         return self._attempt.is_running
 
-    def count(self, members: Sequence[int], seconds: float, check: Callable[[], None] = lambda: None,
-              seconds_if_promised: float = 0) -> list[Vote]:
+    def count(
+        self,
+        members: Sequence[int],
+        seconds: float,
+        check: Callable[[], None] = lambda: None,
+        seconds_if_promised: float = 0,
+    ) -> list[Vote]:
         """Returns the votes of these ranks, or raises a Disagreement. It waits only for ranks that have not voted yet.
 
         `check` runs every second of that wait, and may raise.
         """
         texts = self._wait_for(members, seconds, check)
-        if not texts and seconds_if_promised > seconds and all(
-                self._attempt.has_promised(rank) or self._read([rank], waits=True) for rank in members):
+        if (
+            not texts
+            and seconds_if_promised > seconds
+            and all(self._attempt.has_promised(rank) or self._read([rank], waits=True) for rank in members)
+        ):
             texts, seconds = self._wait_for(members, seconds_if_promised - seconds, check), seconds_if_promised
         texts = texts or [self._fill(rank, _ABSENT) for rank in members]
         votes = [decoded(text) for text in texts if text != _ABSENT]

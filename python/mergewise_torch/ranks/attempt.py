@@ -45,8 +45,9 @@ class Attempt:
         self._answered_by = time.monotonic() + ANSWER_SECONDS
         self._is_complete, self._exits = False, threading.Event()
         self._promises: weakref.WeakSet[object] = weakref.WeakSet()
-        self._thread = threading.Thread(target=self._answer, args=(internals.store_for_thread(store),),
-                                        name="mergewise-attempt", daemon=True)
+        self._thread = threading.Thread(
+            target=self._answer, args=(internals.store_for_thread(store),), name="mergewise-attempt", daemon=True
+        )
         self._thread.start()
         atexit.register(self._stop)
 

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Caches the result of a bucket search in a file, so that a job with the same model and setup need not measure again.
-"""
+"""Caches the result of a bucket search in a file, so that a job with the same model and setup need not measure again."""
 
 import hashlib
 import json
@@ -35,19 +34,28 @@ TOLERANCE = 0.25
 
 def cache_key(info: DdpModelInfo, ranks: Ranks) -> CacheKey:
     """Returns the cache key. All ranks must call this. Raises BucketError if their models or arguments differ."""
-    own = {"parameters": _digest([[list(p.shape), str(p.dtype)] for p in info.parameters.values()]),
-           "arguments": {name: repr(value) for name, value in sorted(info.arguments.items())
-                         if name not in PLACEMENT_ARGS},
-           "frozen": _digest([[list(p.shape), str(p.dtype)] for p in info.module.parameters() if not p.requires_grad]),
-           "nccl": _digest({name: value for name, value in os.environ.items() if NCCL_SETTING.match(name)}),
-           "compiled": info.compiled}
+    own = {
+        "parameters": _digest([[list(p.shape), str(p.dtype)] for p in info.parameters.values()]),
+        "arguments": {
+            name: repr(value) for name, value in sorted(info.arguments.items()) if name not in PLACEMENT_ARGS
+        },
+        "frozen": _digest([[list(p.shape), str(p.dtype)] for p in info.module.parameters() if not p.requires_grad]),
+        "nccl": _digest({name: value for name, value in os.environ.items() if NCCL_SETTING.match(name)}),
+        "compiled": info.compiled,
+    }
     gathered = ranks.gather((own, socket.gethostname(), _host_kind(info)))
     for rank, (other, _, _) in enumerate(gathered):
         for what in ("parameters", "arguments"):
             if other[what] != gathered[0][0][what]:
                 raise BucketError(f"rank {rank} has other {what} than rank 0, expected the same on all")
-    return {**own, "ranks": ranks.size, "hosts": len({host for _, host, _ in gathered}), "backend": ranks.backend,
-            "host_kinds": sorted({kind for _, _, kind in gathered}), "torch": str(torch.__version__)}
+    return {
+        **own,
+        "ranks": ranks.size,
+        "hosts": len({host for _, host, _ in gathered}),
+        "backend": ranks.backend,
+        "host_kinds": sorted({kind for _, _, kind in gathered}),
+        "torch": str(torch.__version__),
+    }
 
 
 def cache_file(key: CacheKey) -> Path:

@@ -31,8 +31,9 @@ def main_type(info: DdpModelInfo) -> torch.dtype:
     return by_type.most_common(1)[0][0]
 
 
-def all_reduce_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, parts: int = 4,
-                     sent_as: torch.dtype | None = None) -> dict[str, Points]:
+def all_reduce_costs(
+    info: DdpModelInfo, ranks: Ranks, seconds: float, parts: int = 4, sent_as: torch.dtype | None = None
+) -> dict[str, Points]:
     """Measures the all-reduce alone (`isolated`) and with several in flight, as under DDP (`back_to_back`).
 
     It takes about `seconds`, but makes at least one pass over all sizes. The largest message is 1 / `parts` of the
@@ -46,7 +47,7 @@ def all_reduce_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, parts: in
     buffer = zeros(ranks, IN_FLIGHT * sizes[-1])
 
     def all_reduce(size: int, part: int) -> StartCollective:
-        message = buffer[part * size:(part + 1) * size].view(dtype)
+        message = buffer[part * size : (part + 1) * size].view(dtype)
         return lambda: dist.all_reduce(message, group=ranks.group, async_op=True)
 
     variants = collective_costs(info, ranks, seconds, sizes, all_reduce)
@@ -71,8 +72,9 @@ def zeros(ranks: Ranks, size: int) -> torch.Tensor:
     return buffers[0]
 
 
-def collective_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, sizes: list[int],
-                     prepare: Callable[[int, int], StartCollective]) -> dict[str, Points]:
+def collective_costs(
+    info: DdpModelInfo, ranks: Ranks, seconds: float, sizes: list[int], prepare: Callable[[int, int], StartCollective]
+) -> dict[str, Points]:
     """Times a collective, both isolated and back to back.
 
     `prepare` takes a size and an index below IN_FLIGHT, and returns a function that starts that collective.
@@ -99,10 +101,11 @@ def collective_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, sizes: li
     time_batch(sizes[-1], 1)  # The first large message sets up buffers and connections.
     passes: list[list[float]] = []
     while len(passes) < MAX_PASSES:
-        *times, spent = ranks.largest([*(time_batch(size, count) for count in (1, IN_FLIGHT) for size in sizes),
-                                       time.monotonic() - begun])
+        *times, spent = ranks.largest(
+            [*(time_batch(size, count) for count in (1, IN_FLIGHT) for size in sizes), time.monotonic() - begun]
+        )
         passes.append(times)
         if spent * (1 + 1 / len(passes)) > seconds:
             break
     medians = [statistics.median(times) for times in zip(*passes, strict=True)]
-    return {"isolated": rising(sizes, medians[:len(sizes)]), "back_to_back": rising(sizes, medians[len(sizes):])}
+    return {"isolated": rising(sizes, medians[: len(sizes)]), "back_to_back": rising(sizes, medians[len(sizes) :])}

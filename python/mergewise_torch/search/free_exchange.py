@@ -31,5 +31,5 @@ def _interpolated(points: Sequence[tuple[int, float]], size: int) -> float:
     above = bisect.bisect_left(points, size, key=lambda point: point[0])
     if above in (0, len(points)):
         return points[0][1] if above == 0 else points[-1][1] * size / points[-1][0]
-    (low, low_ns), (high, high_ns) = points[above - 1:above + 1]
+    (low, low_ns), (high, high_ns) = points[above - 1 : above + 1]
     return low_ns + (high_ns - low_ns) * (size - low) / (high - low)

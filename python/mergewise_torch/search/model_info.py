@@ -36,8 +36,10 @@ class DdpModelInfo:
         ignored = getattr(module, "_ddp_params_and_buffers_to_ignore", ())
         # These are in the order of registration, and a shared one is there once.
         self.parameters: dict[str, torch.nn.Parameter] = {
-            name: parameter for name, parameter in module.named_parameters()
-            if parameter.requires_grad and name not in ignored}
+            name: parameter
+            for name, parameter in module.named_parameters()
+            if parameter.requires_grad and name not in ignored
+        }
         self.devices = list(dict.fromkeys(parameter.device for parameter in self.parameters.values()))
         self.gpus = [device for device in self.devices if device.type == "cuda"]
         self.clock: Any = CudaClock() if self.gpus else HostClock()  # Each has its own type of stamps.

@@ -34,8 +34,10 @@ def find_binary() -> str:
         return binary
     named = os.environ.get("MERGEWISE_PROGRAM")
     where = f"at MERGEWISE_PROGRAM={named}" if named else "in this environment or on PATH"
-    raise BucketError(f"the buckets are planned by the mergewise binary, which the first rank does not find {where}: "
-                      "install it with `pip install CLONE`, or name it in MERGEWISE_PROGRAM")
+    raise BucketError(
+        f"the buckets are planned by the mergewise binary, which the first rank does not find {where}: "
+        "install it with `pip install CLONE`, or name it in MERGEWISE_PROGRAM"
+    )
 
 
 def profile_of(info: DdpModelInfo, readiness: Readiness, costs: dict[str, Points], ranks: int) -> Profile:
@@ -47,28 +49,40 @@ def profile_of(info: DdpModelInfo, readiness: Readiness, costs: dict[str, Points
     for name in order:
         parameter = info.parameters[name]
         dtype = DTYPES.get(parameter.dtype, str(parameter.dtype))
-        tensors.append({"name": name, "bytes": bytes_of(parameter), "shape": list(parameter.shape),
-                        "backward_ns": max(readiness.ready[name] - latest, 0.0), "registered": registered[name],
-                        "dtype": dtype})
+        tensors.append(
+            {
+                "name": name,
+                "bytes": bytes_of(parameter),
+                "shape": list(parameter.shape),
+                "backward_ns": max(readiness.ready[name] - latest, 0.0),
+                "registered": registered[name],
+                "dtype": dtype,
+            }
+        )
         latest = max(latest, readiness.ready[name])
     total = max(sum(bytes_of(info.parameters[name]) for name in order), 1)
     types = {str(tensor["dtype"]) for tensor in tensors}
     return {
-        "schema": "mergewise/profile/1", "name": type(info.module).__name__, "ranks": ranks, "forward_ns": forward,
+        "schema": "mergewise/profile/1",
+        "name": type(info.module).__name__,
+        "ranks": ranks,
+        "forward_ns": forward,
         "includes_slowdown": True,
         **({"grad_dtype": min(types)} if len(types) == 1 and types <= set(DTYPES.values()) else {}),
         "tensors": tensors,
         "all_reduce": as_variants(costs),
         # After the last gradient DDP copies its buckets back, each one as soon as it has arrived.
-        "unpack": {"model": "linear", "a_ns": 0, "b_ns_per_byte": max(readiness.end - latest, 0.0) / total}}
+        "unpack": {"model": "linear", "a_ns": 0, "b_ns_per_byte": max(readiness.end - latest, 0.0) / total},
+    }
 
 
 def as_variants(costs: dict[str, Points]) -> dict[str, Any]:
     return {"variants": {name: {"model": "measured", "points": points} for name, points in costs.items()}}
 
 
-def compressed_candidates(binary: str, options: DdpOptions, profile: Profile, compressor: str,
-                          strategy: str | None) -> list[Buckets]:
+def compressed_candidates(
+    binary: str, options: DdpOptions, profile: Profile, compressor: str, strategy: str | None
+) -> list[Buckets]:
     """Returns the strategy's plan for this compressor. Without a strategy, it returns several, best predicted first."""
     with tempfile.TemporaryDirectory() as directory:
         planner = _Planner(binary, Path(directory) / "profile.json", options.finds_unused, compressor)
@@ -124,8 +138,11 @@ def _with_penalty(profile: Profile, variant: str, penalty_ns: float) -> Profile:
 
 def _with_plain_rounds(profile: Profile, variant: str, penalty_ns: float) -> Profile:
     """Chooses a variant for the two rounds of int8 and int4, since the binary reads variants only for collectives."""
-    chosen = {name: {**costs, "rounds": _variant_of(costs["rounds"], variant, penalty_ns)}
-              for name, costs in profile.get("compressors", {}).items() if "variants" in costs.get("rounds", {})}
+    chosen = {
+        name: {**costs, "rounds": _variant_of(costs["rounds"], variant, penalty_ns)}
+        for name, costs in profile.get("compressors", {}).items()
+        if "variants" in costs.get("rounds", {})
+    }
     return {**profile, "compressors": {**profile["compressors"], **chosen}} if chosen else profile
 
 
@@ -137,15 +154,24 @@ def _variant_of(cost: dict[str, Any], variant: str, penalty_ns: float) -> dict[s
 class _Planner:
     def __init__(self, binary: str, file: Path, finds_unused: bool, compressor: str = "") -> None:
         self._file = file
-        self._command = [binary, "plan", "--profile", str(file), "--export", "ddp",
-                         *(["--find-unused-parameters"] if finds_unused else []),
-                         *(["--compressor", compressor] if compressor else [])]
+        self._command = [
+            binary,
+            "plan",
+            "--profile",
+            str(file),
+            "--export",
+            "ddp",
+            *(["--find-unused-parameters"] if finds_unused else []),
+            *(["--compressor", compressor] if compressor else []),
+        ]
 
     def promising_plans(self, profile: Profile, step_ns: float) -> list[Buckets]:
         optimistic = _with_penalty(profile, "back_to_back", 0.0005 * step_ns)
         cautious = _with_penalty(profile, "isolated", 0.002 * step_ns)
-        return [self.predict(profile, {"bucket_cap_mb_list": self.best_list(costs, name)})
-                for costs, name in ((optimistic, "optimal"), (cautious, "optimal"), (optimistic, "tuned"))]
+        return [
+            self.predict(profile, {"bucket_cap_mb_list": self.best_list(costs, name)})
+            for costs, name in ((optimistic, "optimal"), (cautious, "optimal"), (optimistic, "tuned"))
+        ]
 
     def best_list(self, profile: Profile, strategy: str) -> list[float]:
         try:
@@ -171,10 +197,18 @@ class _Planner:
 
     def _plan(self, profile: Profile, strategy: str) -> dict[str, Any]:
         self._file.write_text(json.dumps(_with_plain_rounds(profile, "back_to_back", 0)), encoding="utf-8")
-        done = subprocess.run([*self._command, "--strategy", strategy], stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=TIMEOUT, check=False)
+        done = subprocess.run(
+            [*self._command, "--strategy", strategy],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+            check=False,
+        )
         if done.returncode != 0:
-            raise BucketError(f"{self._command[0]} could not plan ({done.stderr.strip()}); expected the binary of the "
-                              "same release as mergewise_torch")
+            raise BucketError(
+                f"{self._command[0]} could not plan ({done.stderr.strip()}); expected the binary of the "
+                "same release as mergewise_torch"
+            )
         plan: dict[str, Any] = json.loads(done.stdout)
         return plan

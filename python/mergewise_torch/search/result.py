@@ -46,11 +46,15 @@ def choose_result(measured: list[Candidate], own_caps: bool, options: MessageOpt
     interval = f"{100 * gain.low:.1f} to {100 * gain.high:.1f} %"
     if gain.low > 0 and gain.fraction >= MIN_SPEEDUP:
         these = "these" if len(candidate.built) > 1 else "this"
-        text = (f"{name} {format_ms(gain.before)}, {these} {count} {format_ms(gain.after)} "
-                f"({100 * gain.fraction:.1f} % faster, {interval}){format_caps(candidate.buckets.caps)}.")
+        text = (
+            f"{name} {format_ms(gain.before)}, {these} {count} {format_ms(gain.after)} "
+            f"({100 * gain.fraction:.1f} % faster, {interval}){format_caps(candidate.buckets.caps)}."
+        )
         return SearchResult(candidate.buckets.caps, text + _mismatch_note(candidate), True, record)
-    text = (f"{name} {format_ms(gain.before)}, the best other plan ({count}) {format_ms(gain.after)} "
-            f"(a gain of {interval}); ")
+    text = (
+        f"{name} {format_ms(gain.before)}, the best other plan ({count}) {format_ms(gain.after)} "
+        f"(a gain of {interval}); "
+    )
     predicted = 1 - min(other.buckets.predicted_ns for other in candidates) / baseline.buckets.predicted_ns
     if gain.high < MIN_SPEEDUP:
         return SearchResult(same, text + leave, True, record)
@@ -72,16 +76,22 @@ def forced_result(measured: list[Candidate], own_caps: bool, strategy: str, type
     else:
         text += f"There were too few steps to time it against {name}."
     if types > 1 and strategy != "ddp":
-        text += (f" DDP cannot build the plan of {strategy} itself, since the gradients have {types} types, which "
-                 "share one list of caps: these buckets are the best such list that was found.")
+        text += (
+            f" DDP cannot build the plan of {strategy} itself, since the gradients have {types} types, which "
+            "share one list of caps: these buckets are the best such list that was found."
+        )
     return SearchResult(candidate.buckets.caps, text, bool(candidate.step_ns), [asdict(entry) for entry in measured])
 
 
 def compared(gain: Speedup) -> str:
     part, low, high = 100 * gain.fraction, 100 * gain.low, 100 * gain.high
-    return (f"{part:.1f} % faster, {low:.1f} to {high:.1f} %" if low > 0 else
-            f"{-part:.1f} % slower, {-high:.1f} to {-low:.1f} %" if high < 0 else
-            f"no clear difference: a gain of {low:.1f} to {high:.1f} %")
+    return (
+        f"{part:.1f} % faster, {low:.1f} to {high:.1f} %"
+        if low > 0
+        else f"{-part:.1f} % slower, {-high:.1f} to {-low:.1f} %"
+        if high < 0
+        else f"no clear difference: a gain of {low:.1f} to {high:.1f} %"
+    )
 
 
 def format_bucket_count(sizes: list[int]) -> str:

@@ -39,7 +39,7 @@ def paired_speedup(before: Sequence[float], after: Sequence[float], candidates: 
     means, winsorized = [], []
     for times in (before, after):
         logs = [math.log(time) for time in times]
-        middle = sorted(logs)[cut:count - cut]
+        middle = sorted(logs)[cut : count - cut]
         means.append(statistics.fmean(middle))
         winsorized.append([min(max(log, middle[0]), middle[-1]) for log in logs])
     variance = statistics.variance([a - b for a, b in zip(*winsorized, strict=True)])
@@ -54,6 +54,11 @@ def t_quantile(probability: float, freedom: int) -> float:
     It uses Fisher's expansion, whose error is below 1 % for 3 or more degrees of freedom.
     """
     z = statistics.NormalDist().inv_cdf(probability)
-    terms = (z, (z**3 + z) / 4, (5 * z**5 + 16 * z**3 + 3 * z) / 96, (3 * z**7 + 19 * z**5 + 17 * z**3 - 15 * z) / 384,
-             (79 * z**9 + 776 * z**7 + 1482 * z**5 - 1920 * z**3 - 945 * z) / 92160)
+    terms = (
+        z,
+        (z**3 + z) / 4,
+        (5 * z**5 + 16 * z**3 + 3 * z) / 96,
+        (3 * z**7 + 19 * z**5 + 17 * z**3 - 15 * z) / 384,
+        (79 * z**9 + 776 * z**7 + 1482 * z**5 - 1920 * z**3 - 945 * z) / 92160,
+    )
     return float(sum(term / freedom**power for power, term in enumerate(terms)))

@@ -43,8 +43,10 @@ ALWAYS_COMPRESS = ("omgs", "mergecomp")
 MAX_PLANS = 4
 STEPS_BETWEEN_SYNCS = 100
 MUST_GAIN = f"a lossy step has to gain {100 * MIN_PREDICTED_SPEEDUP:.0f} %"
-CAVEAT = ("A faster step is not yet a faster training: compression is lossy, so compare the time to the same loss "
-          "with a dense run.")
+CAVEAT = (
+    "A faster step is not yet a faster training: compression is lossy, so compare the time to the same loss "
+    "with a dense run."
+)
 
 
 def lossy_steps_text(steps: int, has_residuals: bool) -> str:
@@ -52,16 +54,24 @@ def lossy_steps_text(steps: int, has_residuals: bool) -> str:
     return text + (", and the residuals go into the next dense step." if has_residuals else ".")
 
 
-def _candidates(options: DdpOptions, profile: Profile, compressed: Profile | None, compressor: str,
-                strategy: str | None) -> tuple[list[Buckets], list[Buckets]]:
+def _candidates(
+    options: DdpOptions, profile: Profile, compressed: Profile | None, compressor: str, strategy: str | None
+) -> tuple[list[Buckets], list[Buckets]]:
     binary = find_binary()
     dense = candidates(binary, options, profile, strategy)
     return dense, [] if compressed is None else compressed_candidates(binary, options, compressed, compressor, strategy)
 
 
 class CompressedSearch(Search):
-    def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, step_hooks: StepHooks, ranks: TrainingRanks,
-                 request: Request, attachment: Attachment) -> None:
+    def __init__(
+        self,
+        ddp: DistributedDataParallel,
+        info: DdpModelInfo,
+        step_hooks: StepHooks,
+        ranks: TrainingRanks,
+        request: Request,
+        attachment: Attachment,
+    ) -> None:
         super().__init__(ddp, info, step_hooks, ranks, request)
         assert request.compress is not None
         self._compress, self._compressor, self._traffic = request.compress, attachment.compressor, attachment.traffic
@@ -73,13 +83,14 @@ class CompressedSearch(Search):
         yield from self._wait_for_start()
         if info.static:
             yield [False]
-        with (_loss_scaling() if info.compiled else _fp16_autocast_in(info.module, info.devices[0])) as seen:
+        with _loss_scaling() if info.compiled else _fp16_autocast_in(info.module, info.devices[0]) as seen:
             readiness, step_ns = yield from self._probe()
         profile = self._profile(readiness, step_ns)
         compressed = None
         if not (why_not := self._reason_not_to_compress(bool(seen), profile)):
-            compressed = with_compression(profile, info, self._ranks, self._compress,
-                                          COSTS_SHARE * self._request.steps * step_ns / 1e9)
+            compressed = with_compression(
+                profile, info, self._ranks, self._compress, COSTS_SHARE * self._request.steps * step_ns / 1e9
+            )
         options, compressor = info.options, self._compress.settings.text
         dense, plans = yield from self._plan(lambda: _candidates(options, profile, compressed, compressor, strategy))
         if plans:
@@ -92,8 +103,10 @@ class CompressedSearch(Search):
                 if self.steps_left < self.steps_to_install + 2 * MIN_ROUNDS:
                     return self._with_footer(replace(outcome, text=f"{why_not} It continues with {self._baseline}."))
             else:
-                why_not = (f"No step is compressed: the measured costs predict {format_ms(plans[0].predicted_ns)} with "
-                           f"{compressor} and {format_ms(best_ns)} without, and {MUST_GAIN}.")
+                why_not = (
+                    f"No step is compressed: the measured costs predict {format_ms(plans[0].predicted_ns)} with "
+                    f"{compressor} and {format_ms(best_ns)} without, and {MUST_GAIN}."
+                )
         result = yield from self._decide(dense, profile, step_ns)
         return self._with_footer(Outcome(result.caps, f"{why_not} {result.text}"))
 
@@ -101,8 +114,10 @@ class CompressedSearch(Search):
         """All ranks must call it, and get the same answer. int8 and int4 need neither a scaler nor our kernels."""
         info, ranks, compress = self._info, self._ranks, self._compress
         if not compress.has_two_rounds and any(ranks.gather(scales_loss)) and compress.scaler is None:
-            return ("No step is compressed, since the training runs under fp16 autocast, where an overflow would spoil "
-                    "the error feedback: pass its GradScaler as scaler=.")
+            return (
+                "No step is compressed, since the training runs under fp16 autocast, where an overflow would spoil "
+                "the error feedback: pass its GradScaler as scaler=."
+            )
         if main_type(info) not in DTYPES:
             return f"No step is compressed, since most gradients are {main_type(info)}, expected fp32, bf16 or fp16."
         if not compress.has_two_rounds:
@@ -119,8 +134,10 @@ class CompressedSearch(Search):
         # Measuring the exchange opens connections, whose buffers NCCL never frees.
         free_ns, dense_ns = free_and_dense_ns(profile)
         if self._request.strategy not in ALWAYS_COMPRESS and free_ns > (1 - MIN_PREDICTED_SPEEDUP) * dense_ns:
-            return (f"No step is compressed: the measured costs predict {format_ms(free_ns)} even with an exchange "
-                    f"that costs nothing and at most {format_ms(dense_ns)} without compression, and {MUST_GAIN}.")
+            return (
+                f"No step is compressed: the measured costs predict {format_ms(free_ns)} even with an exchange "
+                f"that costs nothing and at most {format_ms(dense_ns)} without compression, and {MUST_GAIN}."
+            )
         return self._reason_of_memory(hosts) if info.gpus and "nccl" in backends_of(ranks.group) else ""
 
     def _reason_of_memory(self, hosts: list[str]) -> str:
@@ -128,9 +145,14 @@ class CompressedSearch(Search):
         of_nccl = nccl_memory.connection_bytes(hosts, ranks.rank, info.gpus[0])
         size = of_nccl + info.gradient_bytes + hook_peak_bytes(info, self._compress, ranks.size, [], self._topology)
         fits = self._headroom.fits(size, ranks)
-        return self._first_reason("" if fits else (
-            f"rank {ranks.rank} has no memory to spare for the {size / 2**20:.0f} MiB that this needs, of which up to "
-            f"{of_nccl / 2**20:.0f} MiB are NCCL's own buffers: set NCCL_MAX_P2P_NCHANNELS=2 to make those smaller"))
+        return self._first_reason(
+            ""
+            if fits
+            else (
+                f"rank {ranks.rank} has no memory to spare for the {size / 2**20:.0f} MiB that this needs, of which up to "
+                f"{of_nccl / 2**20:.0f} MiB are NCCL's own buffers: set NCCL_MAX_P2P_NCHANNELS=2 to make those smaller"
+            )
+        )
 
     def _first_reason(self, own: str) -> str:
         reason = next(filter(None, self._ranks.gather(own)), "")
@@ -152,7 +174,7 @@ class CompressedSearch(Search):
         dense = self.timings()
         has_time_for = (self.steps_left - self.steps_to_install) // (self.steps_to_install + 1 + MIN_ROUNDS)
         # The most promising plan comes last, so that it need not be built again if it wins.
-        tried = list(reversed(plans[:min(max(has_time_for, 1), MAX_PLANS)]))
+        tried = list(reversed(plans[: min(max(has_time_for, 1), MAX_PLANS)]))
         timings, built = [], []
         for plan in tried:
             timings.append((yield from self._time(plan)))
@@ -166,8 +188,9 @@ class CompressedSearch(Search):
             self._step_hooks.drop_spare()
             self._compressor.use(None)
             lossy = lossy_steps_text(self._traffic.counters.lossy_steps, self._compress.has_residuals)
-            return Outcome({}, f"The training is dense again: with {name} a step took {against} ({compared(gain)}). "
-                               f"{lossy}")
+            return Outcome(
+                {}, f"The training is dense again: with {name} a step took {against} ({compared(gain)}). {lossy}"
+            )
         if best != len(tried) - 1:
             yield from self._install_final(tried[best])
         times_text = f"A step takes {against}, with {self._baseline} ({compared(gain)})."
@@ -204,8 +227,10 @@ class CompressedSearch(Search):
         self._expect_unused(False)
         hook, whose = self._compressor.hook, f"the plan of {self._request.strategy}, " if self._request.strategy else ""
         caveats = [f"{caveat[:1].upper()}{caveat[1:]}." for caveat in (hook.caveats if hook else [])]
-        text = (f"Training with {self._compress.settings.text} and {whose}{format_bucket_count(built)}"
-                f"{format_caps(plan.caps)}.")
+        text = (
+            f"Training with {self._compress.settings.text} and {whose}{format_bucket_count(built)}"
+            f"{format_caps(plan.caps)}."
+        )
         return Outcome(plan.caps, " ".join([text, times_text, CAVEAT, *caveats]), compressed=True)
 
     def _with_footer(self, outcome: Outcome) -> Outcome:
@@ -225,8 +250,11 @@ def _loss_scaling() -> Iterator[set[bool]]:
 
 
 def _update_marks() -> dict[int, object]:
-    return {id(scaler): internals.update_mark_of(scaler) for scaler in live_objects(torch.amp.GradScaler)
-            if scaler.is_enabled() and internals.scale_of(scaler) is not None}
+    return {
+        id(scaler): internals.update_mark_of(scaler)
+        for scaler in live_objects(torch.amp.GradScaler)
+        if scaler.is_enabled() and internals.scale_of(scaler) is not None
+    }
 
 
 @contextlib.contextmanager
@@ -236,8 +264,12 @@ def _fp16_autocast_in(model: torch.nn.Module, device: torch.device) -> Iterator[
     seen: set[bool] = set()
 
     def look(module: torch.nn.Module, _inputs: object) -> None:
-        if (id(module) in parts and torch.is_grad_enabled() and torch.is_autocast_enabled(device.type)
-                and torch.get_autocast_dtype(device.type) == torch.float16):
+        if (
+            id(module) in parts
+            and torch.is_grad_enabled()
+            and torch.is_autocast_enabled(device.type)
+            and torch.get_autocast_dtype(device.type) == torch.float16
+        ):
             seen.add(True)
 
     # The hook is global, so that copies of the model do not get it.

@@ -32,8 +32,9 @@ from mergewise_torch.search.planner import DTYPES, Profile, as_variants
 REPEATS = 3
 
 
-def hook_peak_bytes(info: DdpModelInfo, compress: Compress, ranks: int, sizes: list[int],
-                    topology: Topology | None = None) -> int:
+def hook_peak_bytes(
+    info: DdpModelInfo, compress: Compress, ranks: int, sizes: list[int], topology: Topology | None = None
+) -> int:
     """Returns the most memory that the hook takes with buckets of about these sizes."""
     buckets: list[list[torch.nn.Parameter]] = [[]]
     filled = 0
@@ -59,13 +60,18 @@ def with_compression(profile: Profile, info: DdpModelInfo, ranks: Ranks, compres
     """Returns the profile with the compressor's costs added, and with the all-gather's costs if it needs one."""
     dtype = main_type(info)
     if compress.settings.bits:
-        return {**profile, "grad_dtype": DTYPES[dtype],
-                "compressors": {compress.settings.id: quantized_costs(info, ranks, compress.settings, seconds)}}
+        return {
+            **profile,
+            "grad_dtype": DTYPES[dtype],
+            "compressors": {compress.settings.id: quantized_costs(info, ranks, compress.settings, seconds)},
+        }
     whole = _whole_codec(info, compress, ranks.size)
     sizes = sizes_up_to(whole.elements * dtype.itemsize // 8)
     times = ranks.largest([time for size in sizes for time in _codec_times(info, ranks, compress, size, dtype)])
-    costs = {step: {"model": "measured", "points": rising(sizes, times[first::2])}
-             for first, step in enumerate(("compress", "decompress"))}
+    costs = {
+        step: {"model": "measured", "points": rising(sizes, times[first::2])}
+        for first, step in enumerate(("compress", "decompress"))
+    }
     extended = {**profile, "grad_dtype": DTYPES[dtype], "compressors": {compress.settings.id: costs}}
     if whole.summed_as is None:
         extended["all_gather"] = as_variants(_all_gather_costs(info, ranks, seconds, whole.message_bytes()))
@@ -80,7 +86,7 @@ def _all_gather_costs(info: DdpModelInfo, ranks: Ranks, seconds: float, all_mess
 
     def all_gather(size: int, part: int) -> StartCollective:
         message = sent[:size]
-        messages = received[part * ranks.size * size:(part + 1) * ranks.size * size].view(ranks.size, size)
+        messages = received[part * ranks.size * size : (part + 1) * ranks.size * size].view(ranks.size, size)
         return lambda: start_all_gather(messages, message, ranks.group)
 
     return collective_costs(info, ranks, seconds, sizes, all_gather)
@@ -97,8 +103,9 @@ def _shapes_in(info: DdpModelInfo, compress: Compress, elements: int) -> list[tu
 def _codec_times(info: DdpModelInfo, ranks: Ranks, compress: Compress, size: int, dtype: torch.dtype) -> list[float]:
     """Returns the nanoseconds to compress a bucket of `size` bytes, and to decompress the messages of all ranks."""
     device = info.devices[0]
-    codec = compressing.Codec(compress.settings, _shapes_in(info, compress, size // dtype.itemsize), ranks.size,
-                              device=device)
+    codec = compressing.Codec(
+        compress.settings, _shapes_in(info, compress, size // dtype.itemsize), ranks.size, device=device
+    )
     # A private generator leaves the training run's random state unchanged.
     bucket = torch.randn(codec.elements, generator=torch.Generator(device).manual_seed(0), dtype=dtype, device=device)
     values, memory, message = bucket.to(torch.float32, copy=True), codec.new_memory(), codec.new_message()
@@ -112,8 +119,13 @@ def _codec_times(info: DdpModelInfo, ranks: Ranks, compress: Compress, size: int
     def encode() -> None:
         if backup is not None:
             carry_over(memory, backup, finite, ratio)
-        codec.compress(values if dtype == torch.float32 else values.copy_(bucket), memory, message, rank=ranks.rank,
-                       iteration=next(iterations))
+        codec.compress(
+            values if dtype == torch.float32 else values.copy_(bucket),
+            memory,
+            message,
+            rank=ranks.rank,
+            iteration=next(iterations),
+        )
 
     def decode() -> None:
         codec.decompress(received, mean, iteration=next(iterations))
@@ -135,12 +147,15 @@ def quantized_costs(info: DdpModelInfo, ranks: Ranks, settings: Settings, second
 
     def allocate() -> None:
         # A private generator leaves the training run's random state unchanged.
-        bucket = torch.randn(sizes[-1] // dtype.itemsize, generator=torch.Generator(device).manual_seed(0), dtype=dtype,
-                             device=device)
+        bucket = torch.randn(
+            sizes[-1] // dtype.itemsize, generator=torch.Generator(device).manual_seed(0), dtype=dtype, device=device
+        )
         for size in (SMALLEST_BYTES, *sizes):
-            part = bucket[:size // dtype.itemsize]
-            rehearsals[size] = [QuantizedAllReduce(peers, settings.bits, [len(part)], dtype=dtype).in_parts(part)
-                                for _ in range(IN_FLIGHT)]
+            part = bucket[: size // dtype.itemsize]
+            rehearsals[size] = [
+                QuantizedAllReduce(peers, settings.bits, [len(part)], dtype=dtype).in_parts(part)
+                for _ in range(IN_FLIGHT)
+            ]
             for compress, _, _ in rehearsals[size]:
                 compress()
 

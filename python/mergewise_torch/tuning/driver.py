@@ -84,9 +84,15 @@ class Driver:
         if request.steps < (needed := min_steps(request, ddp.static_graph)):
             raise support.Unsupported(f"steps={request.steps} is too few, expected {needed} or more")
         self._hooks = internals.comm_hooks_of(ddp)
-        info = DdpModelInfo(ddp.module, {**internals.live_caps(ddp), "static_graph": bool(ddp.static_graph),
-                                         "find_unused_parameters": bool(ddp.find_unused_parameters),
-                                         "gradient_as_bucket_view": bool(ddp.gradient_as_bucket_view)})
+        info = DdpModelInfo(
+            ddp.module,
+            {
+                **internals.live_caps(ddp),
+                "static_graph": bool(ddp.static_graph),
+                "find_unused_parameters": bool(ddp.find_unused_parameters),
+                "gradient_as_bucket_view": bool(ddp.gradient_as_bucket_view),
+            },
+        )
         self._info, info.compiled = info, self._attachment.is_compiled
         self._ranks = TrainingRanks(self._group, info.devices[0])
         self._step_hooks = StepHooks(ddp, info, self)
@@ -151,8 +157,9 @@ class Driver:
         except agreement.Disagreement as error:
             self._should_log = error.should_log
             if isinstance(error, agreement.RankAbsent):
-                raise SearchFailed(f"rank {error.rank} does not take part: call tune() on all ranks, before the same "
-                                   "step") from None
+                raise SearchFailed(
+                    f"rank {error.rank} does not take part: call tune() on all ranks, before the same step"
+                ) from None
             differ = isinstance(error, agreement.RanksDiffer)
             raise SearchFailed(f"{error}, expected the same on all" if differ else str(error)) from None
 

@@ -50,8 +50,14 @@ def min_steps(request: Request, static: bool) -> int:
 class Search:
     """The search without compression. It also implements the TrialHost protocol for its own trial."""
 
-    def __init__(self, ddp: DistributedDataParallel, info: DdpModelInfo, step_hooks: StepHooks, ranks: TrainingRanks,
-                 request: Request) -> None:
+    def __init__(
+        self,
+        ddp: DistributedDataParallel,
+        info: DdpModelInfo,
+        step_hooks: StepHooks,
+        ranks: TrainingRanks,
+        request: Request,
+    ) -> None:
         self._wrapper = weakref.ref(ddp)
         self._info, self._step_hooks, self._ranks, self._request = info, step_hooks, ranks, request
         self.guard: Guard | None = None  # the communication hook of the spare reducer
@@ -100,8 +106,10 @@ class Search:
         self._discards += len(self._discarded)
         self.steps_left -= len(steps) - len(self._discarded)
         if self._discards > self._request.steps:
-            raise BucketError(f"torch.compile compiled again in {self._discards} steps, which cannot be timed: call "
-                              "tune() once the shapes have settled")
+            raise BucketError(
+                f"torch.compile compiled again in {self._discards} steps, which cannot be timed: call "
+                "tune() once the shapes have settled"
+            )
 
     def close(self) -> None:
         self._sequence.close()
@@ -168,8 +176,9 @@ class Search:
     def _method(self) -> str:
         made = self._request.steps - self.steps_left
         discards = f" and discarded {self._discards} in which a rank compiled" if self._discards else ""
-        return (f"The search took {made} steps{discards}, and its times run from the forward pass to the reduced "
-                "gradients.")
+        return (
+            f"The search took {made} steps{discards}, and its times run from the forward pass to the reduced gradients."
+        )
 
     def _plan(self, plan: Callable[[], T]) -> Steps[T]:
         """Runs the planner in a thread on rank 0, so that a slow planner delays neither a step nor a collective.
@@ -203,8 +212,10 @@ class Search:
 
     def _advice(self) -> str:
         if self._info.finds_unused and not any(self._ranks.gather(self._step_hooks.saw_unused)):
-            return ("find_unused_parameters is on, but no parameter was unused in these steps. If none ever is, turn "
-                    "it off (Trainer: ddp_find_unused_parameters=False), which saves an all-reduce in each step.")
+            return (
+                "find_unused_parameters is on, but no parameter was unused in these steps. If none ever is, turn "
+                "it off (Trainer: ddp_find_unused_parameters=False), which saves an all-reduce in each step."
+            )
         return ""
 
     @property
@@ -233,8 +244,10 @@ class Search:
             raise BucketError(FROZEN)
         size = self._info.gradient_bytes + hook_bytes
         if not self._headroom.fits(size, self._ranks):
-            raise BucketError(f"rank {self._ranks.rank} has no memory to spare for a second set of buckets "
-                              f"{'and the compressor ' if hook_for else ''}({size / 2**20:.0f} MiB)")
+            raise BucketError(
+                f"rank {self._ranks.rank} has no memory to spare for a second set of buckets "
+                f"{'and the compressor ' if hook_for else ''}({size / 2**20:.0f} MiB)"
+            )
         self._has_built = True
         self.guard = hook_for(ddp) if hook_for else None
         self._step_hooks.spare = SpareReducer(ddp, caps, self.guard.comm_hook if self.guard else None)
@@ -245,9 +258,10 @@ class Search:
         totals = [sum(between(*stamps) for stamps in step.passes) for step in self._steps]
         tails = [between(step.first_gradient, step.passes[-1][1]) for step in self._steps]
         shortest = self._ranks.smallest([*totals, *tails])
-        return [Timing(total, total - tail) for total, tail in zip(shortest, shortest[len(totals):], strict=False)]
+        return [Timing(total, total - tail) for total, tail in zip(shortest, shortest[len(totals) :], strict=False)]
 
     def actual_bucket_sizes(self, of_candidate: bool) -> list[int]:
         spare = self._step_hooks.spare
-        return self._ranks.run_on_rank0(spare.actual_bucket_sizes if of_candidate and spare else
-                                        lambda: internals.built_buckets(self._ddp()))
+        return self._ranks.run_on_rank0(
+            spare.actual_bucket_sizes if of_candidate and spare else lambda: internals.built_buckets(self._ddp())
+        )

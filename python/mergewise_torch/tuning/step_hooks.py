@@ -123,8 +123,9 @@ class StepHooks(BackwardHooks):
         ddp = self._ddp()
         assert ddp is not None
         if internals.is_in_forward(ddp):
-            self._decline_reason = ("backward() is called inside DDP's forward pass, as under Lightning's manual "
-                                    "optimization")
+            self._decline_reason = (
+                "backward() is called inside DDP's forward pass, as under Lightning's manual optimization"
+            )
         elif not self._is_armed and internals.is_reducing(ddp):
             self._decline_reason = "the training calls ddp.forward() itself, which bypasses hooks"
 

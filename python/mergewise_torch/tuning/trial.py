@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the trial of tune(): it interleaves baseline and candidate steps, and decides when to stop. It needs no PyTorch.
-"""
+"""Runs the trial of tune(): it interleaves baseline and candidate steps, and decides when to stop. It needs no PyTorch."""
 
 import itertools
 import math
@@ -93,7 +92,7 @@ def trial(host: TrialHost, plans: list[Buckets], seed: str, forced: bool = False
     baseline_plan, *candidates = plans
     has_time = host.steps_left >= 3 * host.steps_to_install + 2 * (2 * MIN_ROUNDS + ROUNDS_TO_DECIDE)
     # The most promising plan comes last, so that it need not be built again if it wins.
-    comparisons = [_PairedComparison(buckets) for buckets in reversed(candidates[:2 if has_time else 1])]
+    comparisons = [_PairedComparison(buckets) for buckets in reversed(candidates[: 2 if has_time else 1])]
     draw = random.Random(seed)
     for comparison in comparisons:
         yield from host.install_candidate(comparison.buckets)
@@ -110,9 +109,13 @@ def trial(host: TrialHost, plans: list[Buckets], seed: str, forced: bool = False
             break
         yield from best.measure(host, rounds, draw)
     comparisons.sort(key=lambda comparison: comparison is not best)
-    return [Candidate(baseline_plan, at_equal_work(best.baseline, best.candidate)[0], baseline_sizes),
-            *(Candidate(pairs.buckets, at_equal_work(pairs.baseline, pairs.candidate)[1], pairs.built)
-              for pairs in comparisons)]
+    return [
+        Candidate(baseline_plan, at_equal_work(best.baseline, best.candidate)[0], baseline_sizes),
+        *(
+            Candidate(pairs.buckets, at_equal_work(pairs.baseline, pairs.candidate)[1], pairs.built)
+            for pairs in comparisons
+        ),
+    ]
 
 
 def at_equal_work(*sides: list[Timing]) -> list[list[float]]:
@@ -121,10 +124,13 @@ def at_equal_work(*sides: list[Timing]) -> list[list[float]]:
     The time to the first gradient measures a batch's work, and the buckets do not affect it. The step time is regressed
     on it within each side, which preserves the difference between the sides. The Theil-Sen estimator resists outliers.
     """
-    logs = [[(math.log(max(timing.time_to_first_grad, 1)), math.log(max(timing.step, 1))) for timing in side]
-            for side in sides]
-    slopes = [(b[1] - a[1]) / (b[0] - a[0]) for side in logs
-              for a, b in itertools.combinations(side, 2) if a[0] != b[0]]
+    logs = [
+        [(math.log(max(timing.time_to_first_grad, 1)), math.log(max(timing.step, 1))) for timing in side]
+        for side in sides
+    ]
+    slopes = [
+        (b[1] - a[1]) / (b[0] - a[0]) for side in logs for a, b in itertools.combinations(side, 2) if a[0] != b[0]
+    ]
     slope = min(max(statistics.median(slopes), 0), 2) if slopes else 0
     typical = statistics.fmean(lead for side in logs for lead, _ in side)
     adjusted = []

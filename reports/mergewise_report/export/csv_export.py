@@ -17,27 +17,101 @@ from mergewise_report.verdict import CAUSES, Change, Needs, Verdict
 Row = dict[str, Any]
 
 _IDENTITY_COLUMNS = (
-    "file", "run", "case", "workload", "batch", "accelerator", "cluster", "network_gbps", "ranks", "compressor",
-    "strategy", "label", "options", "sweep", "simulated", "status", "flags",
+    "file",
+    "run",
+    "case",
+    "workload",
+    "batch",
+    "accelerator",
+    "cluster",
+    "network_gbps",
+    "ranks",
+    "compressor",
+    "strategy",
+    "label",
+    "options",
+    "sweep",
+    "simulated",
+    "status",
+    "flags",
 )
 _CASE_COLUMNS = (
-    "reason", "verified", "groups", "gradient_bytes", "sent_bytes", "dense_sent_bytes", "samples", "median_ns",
-    "low_ns", "high_ns", "confidence_fraction", "mean_ns", "min_ns", "p95_ns", "p99_ns", "compute_alone_ns",
-    "communication_cost_ns", "tax_ns", "hidden_fraction", "predicted_ns", "optimal_ns", "gap_fraction",
-    "prediction_error_fraction", "grad_dtype", "network_latency_us", "exposed_ns", "hidden_ns",
-    "requested_comm_ratio", "comm_ratio", "bound_ns", "updates_by_bucket", "compression_ns",
+    "reason",
+    "verified",
+    "groups",
+    "gradient_bytes",
+    "sent_bytes",
+    "dense_sent_bytes",
+    "samples",
+    "median_ns",
+    "low_ns",
+    "high_ns",
+    "confidence_fraction",
+    "mean_ns",
+    "min_ns",
+    "p95_ns",
+    "p99_ns",
+    "compute_alone_ns",
+    "communication_cost_ns",
+    "tax_ns",
+    "hidden_fraction",
+    "predicted_ns",
+    "optimal_ns",
+    "gap_fraction",
+    "prediction_error_fraction",
+    "grad_dtype",
+    "network_latency_us",
+    "exposed_ns",
+    "hidden_ns",
+    "requested_comm_ratio",
+    "comm_ratio",
+    "bound_ns",
+    "updates_by_bucket",
+    "compression_ns",
 )
 _CHANGE_COLUMNS = ("change_fraction", "change_low_fraction", "change_high_fraction", "change_verdict")
 _VERDICT_COLUMNS = (
-    "job", "launches", "place", "leads", "for_ddp", "same_plan_as", "step_ns", "step_low_ns", "step_high_ns",
-    "baseline_case", *_CHANGE_COLUMNS, "job_baseline_case", *(f"job_{column}" for column in _CHANGE_COLUMNS),
-    *(f"saved_by_{cause}_ns" for cause in CAUSES), "needs", "tuned", "link_slowed_by", "time_scale", "distrust",
+    "job",
+    "launches",
+    "place",
+    "leads",
+    "for_ddp",
+    "same_plan_as",
+    "step_ns",
+    "step_low_ns",
+    "step_high_ns",
+    "baseline_case",
+    *_CHANGE_COLUMNS,
+    "job_baseline_case",
+    *(f"job_{column}" for column in _CHANGE_COLUMNS),
+    *(f"saved_by_{cause}_ns" for cause in CAUSES),
+    "needs",
+    "tuned",
+    "link_slowed_by",
+    "time_scale",
+    "distrust",
     "swept",
 )
 _SCORE_COLUMNS = (
-    "file", "run", "simulated", "launches", "compressor", "requested_comm_ratio", "strategy", "label", "place", "leads",
-    "for_ddp", *_CHANGE_COLUMNS, "bound_change_fraction", "jobs", "left_out_jobs", "left_out_strategies", "needs",
-    "hidden_fraction", "compression_ns",
+    "file",
+    "run",
+    "simulated",
+    "launches",
+    "compressor",
+    "requested_comm_ratio",
+    "strategy",
+    "label",
+    "place",
+    "leads",
+    "for_ddp",
+    *_CHANGE_COLUMNS,
+    "bound_change_fraction",
+    "jobs",
+    "left_out_jobs",
+    "left_out_strategies",
+    "needs",
+    "hidden_fraction",
+    "compression_ns",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -45,9 +119,11 @@ _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$
 
 def files(results: Sequence[Result]) -> dict[str, Callable[[Sequence[Result]], str]]:
     """Returns the name of each table that these results have, with the function that makes its text."""
-    return ({"cases.csv": cases, "samples.csv": samples}
-            | ({"scores.csv": scores} if any(result.verdict.scores for result in results) else {})
-            | ({"launches.csv": launches} if any(result.launches for result in results) else {}))
+    return (
+        {"cases.csv": cases, "samples.csv": samples}
+        | ({"scores.csv": scores} if any(result.verdict.scores for result in results) else {})
+        | ({"launches.csv": launches} if any(result.launches for result in results) else {})
+    )
 
 
 def cases(results: Sequence[Result]) -> str:
@@ -70,23 +146,52 @@ def samples(results: Sequence[Result]) -> str:
     rows = (
         identity | {"sample": index, "iteration_ns": ns}
         for identity, case in _identified([launch for result in results for launch in result.launches or (result,)])
-        if metrics.is_timed(case) for index, ns in enumerate(case.samples_ns)
+        if metrics.is_timed(case)
+        for index, ns in enumerate(case.samples_ns)
     )
-    return _csv_text((*_IDENTITY_COLUMNS, "sample", "iteration_ns", "network_latency_us", "requested_comm_ratio",
-                      "link_slowed_by", "time_scale"), rows, results)
+    return _csv_text(
+        (
+            *_IDENTITY_COLUMNS,
+            "sample",
+            "iteration_ns",
+            "network_latency_us",
+            "requested_comm_ratio",
+            "link_slowed_by",
+            "time_scale",
+        ),
+        rows,
+        results,
+    )
 
 
 def scores(results: Sequence[Result]) -> str:
-    return _csv_text(_SCORE_COLUMNS, (
-        {"file": result.file, "run": result.name, "simulated": result.simulated, "launches": result.verdict.launches,
-         "compressor": score.compressor, "requested_comm_ratio": score.comm_ratio,
-         "bound_change_fraction": score.bound_change, "jobs": len(score.rankings),
-         "left_out_jobs": len(score.left_out_rankings), "left_out_strategies": ", ".join(score.left_out_strategies),
-         "strategy": result.cases[row.cases[0]].strategy, "label": result.cases[row.cases[0]].row.label,
-         **_take(row, "place", "leads"), **_needs(row.needs),
-         **_change(row.change, row.change is None), "hidden_fraction": row.hidden,
-         "compression_ns": row.compression_ns}
-        for result in results for score in result.verdict.scores for row in score.rows))
+    return _csv_text(
+        _SCORE_COLUMNS,
+        (
+            {
+                "file": result.file,
+                "run": result.name,
+                "simulated": result.simulated,
+                "launches": result.verdict.launches,
+                "compressor": score.compressor,
+                "requested_comm_ratio": score.comm_ratio,
+                "bound_change_fraction": score.bound_change,
+                "jobs": len(score.rankings),
+                "left_out_jobs": len(score.left_out_rankings),
+                "left_out_strategies": ", ".join(score.left_out_strategies),
+                "strategy": result.cases[row.cases[0]].strategy,
+                "label": result.cases[row.cases[0]].row.label,
+                **_take(row, "place", "leads"),
+                **_needs(row.needs),
+                **_change(row.change, row.change is None),
+                "hidden_fraction": row.hidden,
+                "compression_ns": row.compression_ns,
+            }
+            for result in results
+            for score in result.verdict.scores
+            for row in score.rows
+        ),
+    )
 
 
 def _ranked(verdict: Verdict) -> dict[int, Row]:
@@ -96,12 +201,15 @@ def _ranked(verdict: Verdict) -> dict[int, Row]:
         for row in ranking.rows:
             in_job = _change(ranking.change_in_job(row), row.case == ranking.job_baseline)
             found[row.case] |= {
-                "step_low_ns": row.low_ns, "step_high_ns": row.high_ns, "baseline_case": ranking.baseline,
+                "step_low_ns": row.low_ns,
+                "step_high_ns": row.high_ns,
+                "baseline_case": ranking.baseline,
                 "job_baseline_case": ranking.job_baseline,
                 **_take(row, "place", "leads", "same_plan_as", "step_ns"),
                 **_change(row.change, row.case == ranking.baseline),
                 **{f"job_{column}": value for column, value in in_job.items()},
-                **{f"saved_by_{cause.cause}_ns": cause.saved_ns for cause in row.causes}}
+                **{f"saved_by_{cause.cause}_ns": cause.saved_ns for cause in row.causes},
+            }
     return found
 
 
@@ -113,26 +221,39 @@ def _change(change: Change | None, is_baseline: bool) -> Row:
 
 def _pooled(ranked: Row, in_launches: Sequence[Case]) -> Row:
     """A script that plots `median_ns` gets the pooled step. The other statistics of a launch are in launches.csv."""
-    return {"median_ns": ranked.get("step_ns"), "low_ns": ranked.get("step_low_ns"),
-            "high_ns": ranked.get("step_high_ns"),
-            "confidence_fraction": None if ranked.get("step_low_ns") is None else 0.95,
-            "samples": sum(len(case.samples_ns) for case in in_launches),
-            **dict.fromkeys(("mean_ns", "min_ns", "p95_ns", "p99_ns"))}
+    return {
+        "median_ns": ranked.get("step_ns"),
+        "low_ns": ranked.get("step_low_ns"),
+        "high_ns": ranked.get("step_high_ns"),
+        "confidence_fraction": None if ranked.get("step_low_ns") is None else 0.95,
+        "samples": sum(len(case.samples_ns) for case in in_launches),
+        **dict.fromkeys(("mean_ns", "min_ns", "p95_ns", "p99_ns")),
+    }
 
 
 def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
     for result in results:
         for index, case in enumerate(result.cases):
-            yield {
-                "file": result.file, "run": result.name, "case": index, "simulated": result.simulated,
-                "workload": case.workload.name, "batch": case.workload.batch, "label": case.row.label,
-                "network_gbps": case.link.gbps if case.link else case.gbps, "flags": " ".join(case.flags),
-                "network_latency_us": case.link.a_us if case.link else case.latency_us,
-                "requested_comm_ratio": case.workload.requested_comm_ratio,
-                "options": json.dumps(case.options, ensure_ascii=False),
-                **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),
-                **_take(case.row, "link_slowed_by", "time_scale"), "swept values": case.row.swept,
-            }, case
+            yield (
+                {
+                    "file": result.file,
+                    "run": result.name,
+                    "case": index,
+                    "simulated": result.simulated,
+                    "workload": case.workload.name,
+                    "batch": case.workload.batch,
+                    "label": case.row.label,
+                    "network_gbps": case.link.gbps if case.link else case.gbps,
+                    "flags": " ".join(case.flags),
+                    "network_latency_us": case.link.a_us if case.link else case.latency_us,
+                    "requested_comm_ratio": case.workload.requested_comm_ratio,
+                    "options": json.dumps(case.options, ensure_ascii=False),
+                    **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),
+                    **_take(case.row, "link_slowed_by", "time_scale"),
+                    "swept values": case.row.swept,
+                },
+                case,
+            )
 
 
 def _facts(case: Case) -> Row:
@@ -163,8 +284,11 @@ def _predicted(case: Case) -> Row:
 def _simulated(case: Case) -> Row:
     if (parts := case.predicted_parts) is None:
         return {}
-    return {"exposed_ns": parts.exposed_ns, "hidden_ns": max(parts.busy_ns - parts.exposed_ns, 0),
-            "compression_ns": case.compression_ns}
+    return {
+        "exposed_ns": parts.exposed_ns,
+        "hidden_ns": max(parts.busy_ns - parts.exposed_ns, 0),
+        "compression_ns": case.compression_ns,
+    }
 
 
 def _measured(case: Case) -> Row:
@@ -193,8 +317,15 @@ def _take(record: object, *names: str) -> Row:
 
 def _csv_text(columns: Sequence[str], rows: Iterable[Row], swept_in: Sequence[Result] = ()) -> str:
     """Each option that the results sweep over numbers gets a further column, so that it can be plotted."""
-    swept = sorted({name for result in swept_in for case in result.cases for name, value in case.row.swept.items()
-                    if not isinstance(value, str)})
+    swept = sorted(
+        {
+            name
+            for result in swept_in
+            for case in result.cases
+            for name, value in case.row.swept.items()
+            if not isinstance(value, str)
+        }
+    )
     text = io.StringIO()
     writer = csv.writer(text)
     writer.writerow([*columns, *map(_cell, swept)])

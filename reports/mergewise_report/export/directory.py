@@ -29,10 +29,18 @@ def write(
 ) -> list[str]:
     """Writes the files and returns their names. Nothing is written if one of them would overwrite an input."""
     tables = csv_export.files(results) if "csv" in forms else {}
-    drawn = [standalone_figures(run_view(result, f"r{index}", errors), paper)
-             for index, result in enumerate(results, 1) if set(forms) != {"csv"}]
-    figures = {f"{_stem(standalone)}.{form}": standalone
-               for form in forms if form != "csv" for own in drawn for standalone in own}
+    drawn = [
+        standalone_figures(run_view(result, f"r{index}", errors), paper)
+        for index, result in enumerate(results, 1)
+        if set(forms) != {"csv"}
+    ]
+    figures = {
+        f"{_stem(standalone)}.{form}": standalone
+        for form in forms
+        if form != "csv"
+        for own in drawn
+        for standalone in own
+    }
     names = [*tables, *figures]
     reject_input_as_output(directory, inputs)
     _make(directory)

@@ -27,10 +27,15 @@ def render_file(standalone: StandaloneFigure, form: str, paper: bool = False) ->
     content = io.BytesIO()
     with (
         canvas.coloured(_light_theme()),
-        matplotlib.rc_context({
-            "pdf.fonttype": _TRUETYPE, "pdf.use14corefonts": False, "text.usetex": False, "font.family": "sans-serif",
-            "font.sans-serif": ["DejaVu Sans", "Verdana"],
-        }),
+        matplotlib.rc_context(
+            {
+                "pdf.fonttype": _TRUETYPE,
+                "pdf.use14corefonts": False,
+                "text.usetex": False,
+                "font.family": "sans-serif",
+                "font.sans-serif": ["DejaVu Sans", "Verdana"],
+            }
+        ),
         warnings.catch_warnings(record=True) as caught,
     ):
         warnings.filterwarnings("always", message="Glyph .* missing")

@@ -52,20 +52,29 @@ def standalone_figures(run: RunView, only_overviews: bool = False) -> list[Stand
     """Returns all figures of a run. Their captions repeat the page's warnings, such as that times are simulated."""
     cautions = " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions, run.launches])
     overviews = set(map(id, _overviews(run))) if only_overviews else None
-    return [replace(standalone, remark=f"{standalone.remark} {cautions}") for standalone in _of_run(run)
-            if overviews is None or id(standalone.drawing) in overviews]
+    return [
+        replace(standalone, remark=f"{standalone.remark} {cautions}")
+        for standalone in _of_run(run)
+        if overviews is None or id(standalone.drawing) in overviews
+    ]
 
 
 def _overviews(run: RunView) -> list[canvas.Drawing]:
     """Returns the sweeps, and the most condensed comparison of the strategies that the run has."""
-    levels = ([run.overview], [figure for _, figure in run.compressors],
-              [view.figures["bars"] for view in run.sections])
+    levels = (
+        [run.overview],
+        [figure for _, figure in run.compressors],
+        [view.figures["bars"] for view in run.sections],
+    )
     best = next(filter(any, levels), [])
     fields = run.simulation.fields if isinstance(run.simulation, SimulationView) else []
-    return [*(figure.renditions for figure in best if figure), *run.option_sweeps,
-            *(drawing for drawings, _ in run.panels.values() for drawing in drawings),
-            *(drawing for view in fields for chart in view.charts for _, drawing in chart.figures),
-            *(drawing for _, _, drawing in run.sweeps)]
+    return [
+        *(figure.renditions for figure in best if figure),
+        *run.option_sweeps,
+        *(drawing for drawings, _ in run.panels.values() for drawing in drawings),
+        *(drawing for view in fields for chart in view.charts for _, drawing in chart.figures),
+        *(drawing for _, _, drawing in run.sweeps),
+    ]
 
 
 def _of_run(run: RunView) -> Iterator[StandaloneFigure]:

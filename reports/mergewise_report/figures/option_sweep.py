@@ -22,8 +22,9 @@ def draw(sweep: OptionSweep, size: canvas.Size) -> Figure:
     times = [ns for curve in sweep.curves.values() for point in curve for ns in (point.ns, *(point.interval or ()))]
     # A far slower strategy would flatten the curve.
     limit = max(times) + max(max(times) - min(times), max(times) / 4)
-    others = {name: ns for name, ns in sorted(sweep.others.items(), key=lambda pair: pair[1])[:_MAX_OTHERS]
-              if ns <= limit}
+    others = {
+        name: ns for name, ns in sorted(sweep.others.items(), key=lambda pair: pair[1])[:_MAX_OTHERS] if ns <= limit
+    }
     ends = others | {name: curve[-1].ns for name, curve in sweep.curves.items()}
     names = fitted(list(ends), 13 if size.narrow else 40)
     height = max(170 if size.narrow else 240, _LABEL * len(ends))
@@ -36,21 +37,51 @@ def draw(sweep: OptionSweep, size: canvas.Size) -> Figure:
     for name, ns in others.items():
         ax.axhline(ns, color=colours[name], linewidth=1.2, dashes=(4, 2), clip_on=False)
     for index, (name, curve) in enumerate(sweep.curves.items()):
-        ax.plot([point.value for point in curve], [point.ns for point in curve], color=colours[name], linewidth=2.2,
-                marker=_MARKERS[index % len(_MARKERS)], markersize=5, clip_on=False, zorder=4)
+        ax.plot(
+            [point.value for point in curve],
+            [point.ns for point in curve],
+            color=colours[name],
+            linewidth=2.2,
+            marker=_MARKERS[index % len(_MARKERS)],
+            markersize=5,
+            clip_on=False,
+            zorder=4,
+        )
         for point in curve:
             if point.interval:
-                ax.plot([point.value] * 2, point.interval, "-_", color=canvas.ink("ink"), linewidth=1, zorder=5,
-                        clip_on=False)
+                ax.plot(
+                    [point.value] * 2,
+                    point.interval,
+                    "-_",
+                    color=canvas.ink("ink"),
+                    linewidth=1,
+                    zorder=5,
+                    clip_on=False,
+                )
             if not point.fits:
                 ax.plot(point.value, point.ns, "x", color=canvas.ink("bad"), markersize=10, zorder=5, clip_on=False)
     low, high = ax.get_ylim()
     wanted = [height * (high - ns) / (high - low) for ns in ends.values()]
     for name, text, y, place in zip(ends, names, wanted, scaling.spread(wanted, _LABEL, height), strict=True):
-        ax.plot([1, 1 + 14 / ax.bbox.width], [1 - y / height, 1 - place / height], transform=ax.transAxes,
-                color=colours[name], linewidth=1, clip_on=False, scalex=False, scaley=False)
-        canvas.beside(ax, high - (high - low) * place / height, text, "right", offset=17, size=11,
-                      weight="bold" if name in sweep.curves else "normal")
+        ax.plot(
+            [1, 1 + 14 / ax.bbox.width],
+            [1 - y / height, 1 - place / height],
+            transform=ax.transAxes,
+            color=colours[name],
+            linewidth=1,
+            clip_on=False,
+            scalex=False,
+            scaley=False,
+        )
+        canvas.beside(
+            ax,
+            high - (high - low) * place / height,
+            text,
+            "right",
+            offset=17,
+            size=11,
+            weight="bold" if name in sweep.curves else "normal",
+        )
     footer.explain(figure, list(ends), names)
     if slower := [f"{name} {duration(ns)}" for name, ns in sweep.others.items() if name not in others]:
         footer.notes(figure, [f"Slower, and not drawn: {', '.join(slower)}."])
@@ -62,8 +93,9 @@ def _time_axis(ax: Axes, times: list[float]) -> None:
     ax.set_ylim(ticks[0], ticks[-1])
     ax.set_yticks(ticks, [f"{tick / unit[1]:,.6g}" for tick in ticks])
     ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
-    ax.annotate(f"step, {unit[0]}", (0, 1), (-40, 10), "axes fraction", "offset points", size=11,
-                color=canvas.ink("muted"))
+    ax.annotate(
+        f"step, {unit[0]}", (0, 1), (-40, 10), "axes fraction", "offset points", size=11, color=canvas.ink("muted")
+    )
 
 
 def value_axis(ax: Axes, texts: dict[float, str], label: str, logarithmic_from: float = 8) -> None:
@@ -84,8 +116,9 @@ def value_axis(ax: Axes, texts: dict[float, str], label: str, logarithmic_from: 
 
 
 def describe(sweep: OptionSweep) -> str:
-    curves = [f"{name}: " + ", ".join(f"{duration(point.ns)} at {value_text(sweep.option, point.value)}"
-                                      for point in curve)
-              for name, curve in sweep.curves.items()]
+    curves = [
+        f"{name}: " + ", ".join(f"{duration(point.ns)} at {value_text(sweep.option, point.value)}" for point in curve)
+        for name, curve in sweep.curves.items()
+    ]
     others = [f"{name}: {duration(ns)}" for name, ns in sweep.others.items()]
     return f"Step time by {sweep.option}. {'; '.join(curves + others)}."

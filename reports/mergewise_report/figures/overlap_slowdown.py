@@ -82,6 +82,8 @@ def _bars(ax: Axes, panel: _Panel, rows: list[Setting], middles: list[int]) -> N
 
 def describe(sweep: Sweep) -> str:
     panels = _panels(sweep)
-    said = [f"{setting.case.sweep}: " + ", ".join(f"{panel.title} {panel.texts[index]}" for panel in panels)
-            for index, setting in enumerate(_measured(sweep))]
+    said = [
+        f"{setting.case.sweep}: " + ", ".join(f"{panel.title} {panel.texts[index]}" for panel in panels)
+        for index, setting in enumerate(_measured(sweep))
+    ]
     return "Bars of what overlap costs, by setting of NCCL: " + "; ".join(said) + "."

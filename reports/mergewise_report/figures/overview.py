@@ -48,8 +48,12 @@ class Overview:
 
     @property
     def cells(self) -> list[tuple[str, str]]:
-        return [row.get(name, (DASH, "panel"))
-                for block in self.blocks for row in block.rows.values() for name in self.strategies]
+        return [
+            row.get(name, (DASH, "panel"))
+            for block in self.blocks
+            for row in block.rows.values()
+            for name in self.strategies
+        ]
 
 
 def overview(found: Sequence[Job], verdict: Verdict) -> Overview | None:
@@ -63,8 +67,11 @@ def overview(found: Sequence[Job], verdict: Verdict) -> Overview | None:
         for sections in [[section] for section in job.sections] if verdict.has_several_jobs else [list(job.sections)]:
             index = verdict.shown_baseline(sections[0].ranking) if has_default else None
             base = next((row for row in job.timed if row.case.index == index), None)
-            if cells := {_tag(section): {row.name: _cell(row, base, has_default) for row in section.timed}
-                         for section in sections if section.ranking.rows}:
+            if cells := {
+                _tag(section): {row.name: _cell(row, base, has_default) for row in section.timed}
+                for section in sections
+                if section.ranking.rows
+            }:
                 first = base if has_default else next(row for section in sections for row in section.timed)
                 blocks.append(Block(job.model, job.place, duration(first and first.step_ns), cells))
     order = [name for block in blocks[:1] if verdict.scores for row in block.rows.values() for name in row]
@@ -88,7 +95,8 @@ def _thinned(found: Sequence[Job], max_rows: int) -> list[Job]:
         return list(found)
     each = max(2, max_rows // compressors // len(models))
     return [
-        own[index] for own in models.values()
+        own[index]
+        for own in models.values()
         for index in sorted({round(step * (len(own) - 1) / (each - 1)) for step in range(each)})
     ]
 
@@ -119,8 +127,12 @@ def _changed(change: Change) -> tuple[str, str]:
 def legend(chart: Overview, simulated: bool) -> list[tuple[str, str]]:
     same = "within 1\u00a0%" if simulated else "within 1\u00a0%, or no measurable difference"
     shown = {colour[:4] for _, colour in chart.cells}
-    entries = [("gain2", f"faster than {chart.against}"), ("loss2", "slower"), ("page", same),
-               ("caution", "undecided: too few samples, or too noisy")]
+    entries = [
+        ("gain2", f"faster than {chart.against}"),
+        ("loss2", "slower"),
+        ("page", same),
+        ("caution", "undecided: too few samples, or too noisy"),
+    ]
     return [entry for entry in entries if entry[0][:4] in shown]
 
 
@@ -145,8 +157,8 @@ def draw(chart: Overview, size: canvas.Size) -> Figure:
     ax.set_axis_off()
     y = 0.0
     for first in range(0, count, each):
-        xs = {name: left + width * index for index, name in enumerate(chart.strategies[first:first + each])}
-        y = _head(ax, names[first:first + each], list(xs.values()), width, y, size)
+        xs = {name: left + width * index for index, name in enumerate(chart.strategies[first : first + each])}
+        y = _head(ax, names[first : first + each], list(xs.values()), width, y, size)
         if not size.narrow:
             _text(ax, left - tag_width - 10, y - 9, chart.against, "muted", ha="right")
         model = ""
@@ -199,8 +211,15 @@ def _head(ax: Axes, names: Sequence[str], xs: Sequence[float], width: float, y: 
         return y + 18
     if size.narrow:
         for name, x in zip(names, xs, strict=True):
-            ax.text(x + width / 2 + 4, y + longest, name, size=11, rotation=90, rotation_mode="anchor",
-                    color=canvas.ink("ink"))
+            ax.text(
+                x + width / 2 + 4,
+                y + longest,
+                name,
+                size=11,
+                rotation=90,
+                rotation_mode="anchor",
+                color=canvas.ink("ink"),
+            )
         return y + longest + 2
     for index, (name, x) in enumerate(zip(names, xs, strict=True)):
         middle = min(x + width / 2, size.width - _LETTER * len(name) / 2)
@@ -219,15 +238,25 @@ def _cells(ax: Axes, cells: Sequence[tuple[float, str, str]], width: float, y: f
         canvas.boxes(ax, found, colour)
 
 
-def _text(ax: Axes, x: float, y: float, text: str, colour: str = "ink", ha: str = "left", size: float = 11,
-          weight: str = "normal") -> None:
+def _text(
+    ax: Axes,
+    x: float,
+    y: float,
+    text: str,
+    colour: str = "ink",
+    ha: str = "left",
+    size: float = 11,
+    weight: str = "normal",
+) -> None:
     ax.text(x, y + 0.36 * size, text, color=canvas.ink(colour), ha=ha, size=size, weight=weight)
 
 
 def describe(chart: Overview) -> str:
     said = [
-        ", ".join(filter(None, (block.model, block.place, compressor))) + f" ({block.time}): "
+        ", ".join(filter(None, (block.model, block.place, compressor)))
+        + f" ({block.time}): "
         + ", ".join(f"{name} {text}" for name, (text, _) in row.items())
-        for block in chart.blocks for compressor, row in block.rows.items()
+        for block in chart.blocks
+        for compressor, row in block.rows.items()
     ]
     return f"Change of the step time against {chart.against}, in percent: " + "; ".join(said) + "."

@@ -53,8 +53,10 @@ def draw(chart: Bars, size: canvas.Size) -> Figure:
 
 def describe(chart: Bars) -> str:
     rows = [
-        f"{name}: " + ", ".join(
-            f"{label} {text_of(value, chart.unit)}" for value, (_, label) in zip(row, chart.series, strict=True))
+        f"{name}: "
+        + ", ".join(
+            f"{label} {text_of(value, chart.unit)}" for value, (_, label) in zip(row, chart.series, strict=True)
+        )
         for name, row in chart.rows
     ]
     return f"Bars in {chart.unit}: " + "; ".join(rows) + "."

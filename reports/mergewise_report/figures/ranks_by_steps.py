@@ -68,5 +68,7 @@ def draw(grid: Grid, size: canvas.Size) -> Figure:
 def describe(grid: Grid) -> str:
     longest = max(grid.steps, key=lambda step: step.ns)
     waits = [f"{title} waits {duration(sum(step.parts[rank][-1] for step in grid.steps))}" for title, rank in grid.rows]
-    return (f"The time of each rank in each step. The longest is step {longest.number}, with {duration(longest.ns)}. "
-            f"In all steps together, {'; '.join(waits)}.")
+    return (
+        f"The time of each rank in each step. The longest is step {longest.number}, with {duration(longest.ns)}. "
+        f"In all steps together, {'; '.join(waits)}."
+    )

@@ -42,8 +42,11 @@ def draw(panels: Sequence[Panel], size: canvas.Size) -> Figure:
 
 def _shown(panel: Panel) -> list[Curve]:
     """The curves stand in the order of the first job's ranking."""
-    return [curve for index, curve in enumerate(panel.curves)
-            if index < _MAX_CURVES or curve.is_baseline or not curve.strategy]
+    return [
+        curve
+        for index, curve in enumerate(panel.curves)
+        if index < _MAX_CURVES or curve.is_baseline or not curve.strategy
+    ]
 
 
 def _panel(ax: Axes, panel: Panel, names: dict[str, str], width: float) -> None:
@@ -51,10 +54,19 @@ def _panel(ax: Axes, panel: Panel, names: dict[str, str], width: float) -> None:
     # A step is positive, and so is a change plus 1. Both can therefore have a logarithmic axis.
     shift = float(panel.shows_change)
     quantity = (_change_axis if panel.shows_change else _step_axis)(
-        ax, [max(point.y + shift, 1e-3) for curve in curves for point in curve.points])
+        ax, [max(point.y + shift, 1e-3) for curve in curves for point in curve.points]
+    )
     ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
-    ax.annotate(shorten(panel.title, int(width / 7.4)), (0, 1), (2 - _LEFT, 26), "axes fraction", "offset points",
-                color=canvas.ink("ink"), weight="bold", size=12)
+    ax.annotate(
+        shorten(panel.title, int(width / 7.4)),
+        (0, 1),
+        (2 - _LEFT, 26),
+        "axes fraction",
+        "offset points",
+        color=canvas.ink("ink"),
+        weight="bold",
+        size=12,
+    )
     ax.annotate(quantity, (0, 1), (2 - _LEFT, 11), "axes fraction", "offset points", color=canvas.ink("muted"), size=11)
     xs = sorted({point.x for curve in curves for point in curve.points})
     option_sweep.value_axis(ax, {x: f"{x:g}" for x in xs}, AXES[panel.axis][0], 4)
@@ -65,23 +77,52 @@ def _panel(ax: Axes, panel: Panel, names: dict[str, str], width: float) -> None:
         is_reference = not curve.strategy or (curve.is_baseline and panel.shows_change)
         colours.append(colour := canvas.ink("ink") if is_reference else canvas.series(marks[curve.name]))
         ys = [min(max(point.y + shift, low), high) for point in curve.points]
-        ax.plot([point.x for point in curve.points], ys, color=colour, linewidth=1.3 if is_reference else 1.8,
-                linestyle=_DASHES[marks[curve.name] // canvas.SERIES % len(_DASHES)] if curve.strategy else ":",
-                marker="" if is_reference else "o", markersize=3.5, clip_on=False)
+        ax.plot(
+            [point.x for point in curve.points],
+            ys,
+            color=colour,
+            linewidth=1.3 if is_reference else 1.8,
+            linestyle=_DASHES[marks[curve.name] // canvas.SERIES % len(_DASHES)] if curve.strategy else ":",
+            marker="" if is_reference else "o",
+            markersize=3.5,
+            clip_on=False,
+        )
         for point in curve.points:
             if point.interval:
-                ax.plot([point.x] * 2, [min(max(end + shift, low), high) for end in point.interval], color=colour,
-                        linewidth=1, clip_on=False, zorder=1)
+                ax.plot(
+                    [point.x] * 2,
+                    [min(max(end + shift, low), high) for end in point.interval],
+                    color=colour,
+                    linewidth=1,
+                    clip_on=False,
+                    zorder=1,
+                )
         if crosses := [(point.x, y) for point, y in zip(curve.points, ys, strict=True) if not point.fits]:
             ax.plot(*zip(*crosses, strict=True), "x", color=canvas.ink("bad"), markersize=8, clip_on=False)
         ends.append(ax.bbox.y1 - ax.transData.transform((xs[-1], ys[-1]))[1])
     height = ax.bbox.height
     for curve, colour, y, place in zip(curves, colours, ends, scaling.spread(ends, _LABEL, height), strict=True):
-        ax.plot([1 + x / ax.bbox.width for x in (3, _REACH - 10, _REACH - 3)],
-                [1 - at / height for at in (y, place, place)], transform=ax.transAxes, color=colour,
-                linewidth=1.1, clip_on=False, scalex=False, scaley=False)
-        ax.annotate(names[curve.name], (1, 1 - place / height), (_REACH, 0), "axes fraction", "offset points",
-                    va="center", size=11, color=canvas.ink("ink"), annotation_clip=False)
+        ax.plot(
+            [1 + x / ax.bbox.width for x in (3, _REACH - 10, _REACH - 3)],
+            [1 - at / height for at in (y, place, place)],
+            transform=ax.transAxes,
+            color=colour,
+            linewidth=1.1,
+            clip_on=False,
+            scalex=False,
+            scaley=False,
+        )
+        ax.annotate(
+            names[curve.name],
+            (1, 1 - place / height),
+            (_REACH, 0),
+            "axes fraction",
+            "offset points",
+            va="center",
+            size=11,
+            color=canvas.ink("ink"),
+            annotation_clip=False,
+        )
 
 
 def _change_axis(ax: Axes, ratios: list[float]) -> str:
@@ -118,8 +159,10 @@ def describe(panels: Sequence[Panel]) -> str:
     said = []
     for panel in panels:
         say = change_text if panel.shows_change else duration
-        curves = [f"{curve.name} " + ", ".join(f"{say(point.y)} at {point.x:g}" for point in curve.points)
-                  for curve in _shown(panel)]
+        curves = [
+            f"{curve.name} " + ", ".join(f"{say(point.y)} at {point.x:g}" for point in curve.points)
+            for curve in _shown(panel)
+        ]
         what = "Step against DDP's default" if panel.shows_change else "Step time"
         said.append(f"{what} of {panel.title} by {panel.axis}: {'; '.join(curves)}.")
     return " ".join(said)

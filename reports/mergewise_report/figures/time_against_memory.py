@@ -21,9 +21,14 @@ def is_drawable(advice: SettingAdvice) -> bool:
 def points(advice: SettingAdvice) -> list[tuple[Candidate, float, float]]:
     """Returns the candidates with their GiB and nanoseconds. Those far beyond the GPU would squeeze the others."""
     named = [row.candidate for row in advice.rows]
-    return [(one, one.needed_bytes / _GIB, one.step_ns) for one in advice.candidates
-            if one.needed_bytes and one.available_bytes and one.step_ns
-            and (one.needed_bytes <= 1.5 * one.available_bytes or one in named)]
+    return [
+        (one, one.needed_bytes / _GIB, one.step_ns)
+        for one in advice.candidates
+        if one.needed_bytes
+        and one.available_bytes
+        and one.step_ns
+        and (one.needed_bytes <= 1.5 * one.available_bytes or one in named)
+    ]
 
 
 def _kind(one: Candidate) -> str:
@@ -58,8 +63,15 @@ def draw(advice: SettingAdvice, size: canvas.Size) -> Figure:
             for colour, width in ("ink", 14), (_kind(one), 9):
                 canvas.strokes(ax, [(gib, time / scale) * 2], colour, width, round_ends=True, zorder=4)
             name, shift = ("advised", -0.07) if one is advice.advised else ("baseline", 0.07)
-            canvas.within(ax, min(max(gib / right, 0.1), 0.94), time / scale + shift * top, name, "center",
-                          weight="bold", zorder=5)
+            canvas.within(
+                ax,
+                min(max(gib / right, 0.1), 0.94),
+                time / scale + shift * top,
+                name,
+                "center",
+                weight="bold",
+                zorder=5,
+            )
     return figure
 
 
@@ -69,6 +81,9 @@ def legend(advice: SettingAdvice) -> list[tuple[str, str]]:
 
 
 def describe(advice: SettingAdvice) -> str:
-    said = "; ".join(f"{one.label} takes {units.duration(one.step_ns)} with {units.size(one.needed_bytes)}"
-                     for one in (row.candidate for row in advice.rows) if one)
+    said = "; ".join(
+        f"{one.label} takes {units.duration(one.step_ns)} with {units.size(one.needed_bytes)}"
+        for one in (row.candidate for row in advice.rows)
+        if one
+    )
     return f"Step time against peak memory for {len(points(advice))} settings: {said}."

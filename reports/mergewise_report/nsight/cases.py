@@ -46,8 +46,9 @@ def diagnosis_of_run(processes: dict[Export, list[int]]) -> dict[str, Any]:
             raise ResultError(f"{export.file}: has no ranges of `mergewise run`, unlike the other files: leave it out")
         for name, rank, iterations in (case for process in of_export for case in _cases_of(export, process)):
             if files.setdefault(rank, export) is not export:
-                raise ResultError(f"rank {rank} is given twice, in {files[rank].file} and in {export.file}: give the "
-                                  "files of one run")
+                raise ResultError(
+                    f"rank {rank} is given twice, in {files[rank].file} and in {export.file}: give the files of one run"
+                )
             if whole := _whole(iterations):
                 cases[name].append(_measure(rank, whole))
             if len(whole) < len(iterations):
@@ -55,11 +56,17 @@ def diagnosis_of_run(processes: dict[Export, list[int]]) -> dict[str, Any]:
     if not cases:
         lacks = "no kernels in the ranges of its passes" if without_work else "no whole block of measured iterations"
         raise ResultError(f"{next(iter(processes)).file}: has {lacks}: {_HOW_TO_RECORD}")
-    return {"schema": SCHEMA, "source": SOURCE, "on_device": any(export.has(KERNELS) for export in processes),
-            "ranks": [{"rank": rank, "file": str(files[rank].file)} for rank in sorted(files)],
-            "cases": [_means(name, ranks) for name, ranks in cases.items()],
-            "notes": [f"left out the iterations of {name!r} whose kernels {file} lacks, as with CUDA graphs"
-                      for name, file in without_work.items()]}
+    return {
+        "schema": SCHEMA,
+        "source": SOURCE,
+        "on_device": any(export.has(KERNELS) for export in processes),
+        "ranks": [{"rank": rank, "file": str(files[rank].file)} for rank in sorted(files)],
+        "cases": [_means(name, ranks) for name, ranks in cases.items()],
+        "notes": [
+            f"left out the iterations of {name!r} whose kernels {file} lacks, as with CUDA graphs"
+            for name, file in without_work.items()
+        ],
+    }
 
 
 def _cases_of(export: Export, process: int) -> Iterator[tuple[str, int, list[list[Piece]]]]:
@@ -129,13 +136,23 @@ def _timeline(pieces: list[Piece]) -> list[dict[str, Any]]:
     origin, invisible, alike = min(pieces).start, _duration(pieces) / 2000, defaultdict(list)
     for one in pieces:
         alike[one.activity, one.bucket].append((one.start - origin, one.end - origin))
-    return [{"activity": activity, "group": bucket, "start_ns": start, "end_ns": end}
-            for (activity, bucket), intervals in alike.items() for start, end in _union(intervals, invisible)]
+    return [
+        {"activity": activity, "group": bucket, "start_ns": start, "end_ns": end}
+        for (activity, bucket), intervals in alike.items()
+        for start, end in _union(intervals, invisible)
+    ]
 
 
 def _means(name: str, ranks: list[RankCase]) -> dict[str, Any]:
     samples, count = sum(one.iterations for one in ranks), len({one.rank for one in ranks})
     busy, hidden = sum(one.busy_ns for one in ranks) // samples, sum(one.hidden_ns for one in ranks) // samples
-    return {"name": name, "ranks": count, "iterations": samples // count,
-            "step_ns": sum(one.step_ns for one in ranks) // samples, "busy_ns": busy, "hidden_ns": hidden,
-            "exposed_ns": busy - hidden, "timeline": min(ranks, key=lambda one: one.rank).timeline}
+    return {
+        "name": name,
+        "ranks": count,
+        "iterations": samples // count,
+        "step_ns": sum(one.step_ns for one in ranks) // samples,
+        "busy_ns": busy,
+        "hidden_ns": hidden,
+        "exposed_ns": busy - hidden,
+        "timeline": min(ranks, key=lambda one: one.rank).timeline,
+    }

@@ -10,8 +10,20 @@ from mergewise_report.nsight.database import Call, Range, RangeIndex, Work
 COMMUNICATOR, SIZE = "NCCL communicator ID", "Message size [bytes]"
 _KINDS = "AllReduce|AllGather|ReduceScatter|Broadcast|Reduce|AlltoAll|Gather|Scatter|SendRecv|Send|Recv"
 _CALL = re.compile(f"nccl({_KINDS}|CommCount)")
-_TYPES = {"f32": "Float", "float": "Float", "f64": "Double", "double": "Double", "f16": "Half", "half": "Half",
-          "bf16": "BFloat16", "bfloat16": "BFloat16", "u32": "Int", "int32": "Int", "u64": "Long", "int64": "Long"}
+_TYPES = {
+    "f32": "Float",
+    "float": "Float",
+    "f64": "Double",
+    "double": "Double",
+    "f16": "Half",
+    "half": "Half",
+    "bf16": "BFloat16",
+    "bfloat16": "BFloat16",
+    "u32": "Int",
+    "int32": "Int",
+    "u64": "Long",
+    "int64": "Long",
+}
 
 
 @dataclass(frozen=True)

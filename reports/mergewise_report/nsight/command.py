@@ -47,8 +47,13 @@ def main(arguments: list[str]) -> int:
         return 130
     except MemoryError:
         pass  # The memory is free again only after this block.
-    print(fit_to_standard_error(f"mergewise: {options.files[0]}: does not fit into the memory that is left: give "
-                                "it more, or record fewer steps, as with `nsys profile --duration`"), file=sys.stderr)
+    print(
+        fit_to_standard_error(
+            f"mergewise: {options.files[0]}: does not fit into the memory that is left: give "
+            "it more, or record fewer steps, as with `nsys profile --duration`"
+        ),
+        file=sys.stderr,
+    )
     return 2
 
 
@@ -56,8 +61,10 @@ def _fit_into_memory(exports: list[Export]) -> list[str]:
     limits = [resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_AS, resource.RLIMIT_DATA)]
     room = min([free_bytes() or sys.maxsize, *(limit for limit in limits if limit != resource.RLIM_INFINITY)])
     share = min(export.keep_first(room // _BYTES_PER_EVENT) for export in exports)
-    return [f"only the first {100 * share:.0f} % of the events are read, because {room / 2**30:.1f} GiB of memory do "
-            "not hold all"] * (share < 1)
+    return [
+        f"only the first {100 * share:.0f} % of the events are read, because {room / 2**30:.1f} GiB of memory do "
+        "not hold all"
+    ] * (share < 1)
 
 
 def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
@@ -68,8 +75,10 @@ def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
     of_run = {export: export.processes_with_range(cases.ITERATION) for export in exports}
     if any(of_run.values()):
         if options.step or options.world_size or options.cluster or options.profile_out:
-            raise ResultError(f"{files[0]} is a profile of `mergewise run` and not of a training: give it without "
-                              "--step, --world-size, --cluster or --profile-out")
+            raise ResultError(
+                f"{files[0]} is a profile of `mergewise run` and not of a training: give it without "
+                "--step, --world-size, --cluster or --profile-out"
+            )
         diagnosis = cases.diagnosis_of_run(of_run)
         diagnosis["notes"] += outdated_notes(files)
         _write_cases(diagnosis, options)
@@ -78,8 +87,13 @@ def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
     training = training_in(exports, options.step, options.world_size or None)
     training.notes[:0] = notes
     write_traces(training, scratch)
-    given = {"out": options.out, "format": options.format, "cluster": options.cluster,
-             "profile-out": options.profile_out, "framework": options.framework}
+    given = {
+        "out": options.out,
+        "format": options.format,
+        "cluster": options.cluster,
+        "profile-out": options.profile_out,
+        "framework": options.framework,
+    }
     words = [f"--{name}={value}" for name, value in given.items() if value] + ["--no-report"]
     code = subprocess.call([options.program, "diagnose", scratch, *words])
     if code == 0:

@@ -83,7 +83,7 @@ class Export:
         self._until: int | None = None
         self._uri = f"{plain.absolute().as_uri()}?mode=ro&immutable=1"
         self._check_header(plain)
-        self._tables = {name for name, in self._query("SELECT name FROM sqlite_master WHERE type = 'table'")}
+        self._tables = {name for (name,) in self._query("SELECT name FROM sqlite_master WHERE type = 'table'")}
         if "StringIds" not in self._tables:
             raise ResultError(f"{file}: is an SQLite database, but no export of Nsight Systems, {_EXPECTED}")
         self._strings = {key: str(text) for key, text in self._rows("StringIds", "id", "value")}
@@ -111,8 +111,9 @@ class Export:
         finally:
             connection.close()
 
-    def _rows(self, table: str, numbers: str, optional: str = "", where: str = "1", distinct: bool = False
-              ) -> Iterator[Any]:
+    def _rows(
+        self, table: str, numbers: str, optional: str = "", where: str = "1", distinct: bool = False
+    ) -> Iterator[Any]:
         """Leaves out the rows that lack one of the columns `numbers`, as a range that never ended does."""
         if table not in self._tables:
             return iter(())
@@ -126,9 +127,12 @@ class Export:
 
     def keep_first(self, most_events: int) -> float:
         """Reads only the beginning from now on, if a process has more events. Returns the share that is kept."""
+
         def count(until: int) -> int:
-            return sum(next(self._query(f"SELECT COUNT(*) FROM {table} WHERE end <= {until}"))[0]
-                       for table in self._tables.intersection(_EVENTS))
+            return sum(
+                next(self._query(f"SELECT COUNT(*) FROM {table} WHERE end <= {until}"))[0]
+                for table in self._tables.intersection(_EVENTS)
+            )
 
         whole = count(2**62)
         if whole <= most_events or not self.has(KERNELS):
@@ -146,16 +150,18 @@ class Export:
 
     def dropped_payloads(self) -> bool:
         """Whether NVTX payloads were declared in the recording, and the export has none of them as bytes."""
-        asked = any("blobs" in str(name).lower() and str(value).lower() in ("true", "1")
-                    for name, value in self._rows("META_DATA_EXPORT", "", "name value"))
-        return bool(self._fields) and not asked and not any(data for data, in self._rows(_RANGES, "", "binaryData"))
+        asked = any(
+            "blobs" in str(name).lower() and str(value).lower() in ("true", "1")
+            for name, value in self._rows("META_DATA_EXPORT", "", "name value")
+        )
+        return bool(self._fields) and not asked and not any(data for (data,) in self._rows(_RANGES, "", "binaryData"))
 
     def processes_with_range(self, pattern: re.Pattern[str]) -> list[int]:
         rows = self._rows(_RANGES, "globalTid", "text textId", distinct=True)
         return sorted({thread >> 24 for thread, text, key in rows if pattern.fullmatch(self._text(text, key))})
 
     def processes_with_kernels(self) -> list[int]:
-        return sorted(process >> 24 for process, in self._rows(KERNELS, "globalPid", distinct=True))
+        return sorted(process >> 24 for (process,) in self._rows(KERNELS, "globalPid", distinct=True))
 
     def threads_named(self, prefix: str) -> set[int]:
         rows = self._rows("ThreadNames", "globalTid nameId")
@@ -164,15 +170,19 @@ class Export:
     def launcher_variables(self) -> dict[str, int]:
         """Returns those variables of the profiled command that hold a number."""
         rows = self._rows("META_DATA_CAPTURE", "", "value", "name GLOB '*ENVIRONMENT_VARIABLE*'")
-        matches = (re.fullmatch(r'(\w+)="?([0-9]{1,7})"?', str(text)) for text, in rows)
+        matches = (re.fullmatch(r'(\w+)="?([0-9]{1,7})"?', str(text)) for (text,) in rows)
         return {found[1]: int(found[2]) for found in matches if found}
 
     def ranges(self, process: int) -> list[Range]:
         """Returns the NVTX ranges by start, each before those that it contains."""
         # The end of the recording closes the ranges that are still open.
-        cut_off, = next(self._rows("ANALYSIS_DETAILS", "duration"), (-1,))
-        rows = self._rows(_RANGES, "start end globalTid", "text textId jsonText jsonTextId binaryData",
-                          f"globalTid >> 24 = {process} AND end >= start AND end <> {cut_off}")
+        (cut_off,) = next(self._rows("ANALYSIS_DETAILS", "duration"), (-1,))
+        rows = self._rows(
+            _RANGES,
+            "start end globalTid",
+            "text textId jsonText jsonTextId binaryData",
+            f"globalTid >> 24 = {process} AND end >= start AND end <> {cut_off}",
+        )
         found = []
         for start, end, thread, text, key, as_json, json_key, binary in rows:
             name = self._text(text, key)
@@ -181,20 +191,36 @@ class Export:
         return sorted(found, key=lambda span: (span.start, -span.end))
 
     def calls(self, process: int) -> Iterator[Call]:
-        rows = self._rows(_CALLS, "start end globalTid correlationId", "nameId eventClass",
-                          f"globalTid >> 24 = {process}")
-        return (Call(start, end, thread, self._strings.get(key, ""), correlation)
-                for start, end, thread, correlation, key, kind in rows if kind != _BACKTRACE)
+        rows = self._rows(
+            _CALLS, "start end globalTid correlationId", "nameId eventClass", f"globalTid >> 24 = {process}"
+        )
+        return (
+            Call(start, end, thread, self._strings.get(key, ""), correlation)
+            for start, end, thread, correlation, key, kind in rows
+            if kind != _BACKTRACE
+        )
 
     def work(self, process: int) -> Iterator[Work]:
         for table in (KERNELS, COPIES, FILLS):
-            rows = self._rows(table, "start end streamId",
-                              "correlationId deviceId demangledName shortName bytes copyKind gridX gridY gridZ",
-                              f"globalPid >> 24 = {process} AND end >= start")
+            rows = self._rows(
+                table,
+                "start end streamId",
+                "correlationId deviceId demangledName shortName bytes copyKind gridX gridY gridZ",
+                f"globalPid >> 24 = {process} AND end >= start",
+            )
             for start, end, stream, correlation, device, long, short, size, kind, *grid in rows:
                 name = "Memcpy PtoP" if kind == _PEER_TO_PEER else self._strings.get(long) or self._text(None, short)
-                yield Work(start, end, table, name, device or 0, stream, -1 if correlation is None else correlation,
-                           size or 0, tuple(extent or 0 for extent in grid))
+                yield Work(
+                    start,
+                    end,
+                    table,
+                    name,
+                    device or 0,
+                    stream,
+                    -1 if correlation is None else correlation,
+                    size or 0,
+                    tuple(extent or 0 for extent in grid),
+                )
 
     def launched(self, process: int) -> list[tuple[Call, Work]]:
         """Returns the work whose launch was recorded, in the order of the launches."""
@@ -213,8 +239,11 @@ class Export:
             schema, data = int.from_bytes(binary[8:16], "little"), binary[_PAYLOAD_HEADER:]
             if int.from_bytes(binary[16:24], "little") != len(data):
                 return {}
-            return {name: int.from_bytes(data[offset or 0:][:_PAYLOAD_WIDTHS[kind]], "little")
-                    for of, kind, name, offset in self._fields if of == schema and kind in _PAYLOAD_WIDTHS}
+            return {
+                name: int.from_bytes(data[offset or 0 :][: _PAYLOAD_WIDTHS[kind]], "little")
+                for of, kind, name, offset in self._fields
+                if of == schema and kind in _PAYLOAD_WIDTHS
+            }
         try:
             return {name: int(value) for name, value in json.loads(as_json).items() if str(value).isdecimal()}
         except (ValueError, AttributeError):

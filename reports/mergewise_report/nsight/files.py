@@ -41,8 +41,10 @@ def outdated_notes(files: list[Path]) -> list[str]:
         stem = re.sub(r"\.sqlite(\.gz|\.xz)?$", "", file.name, flags=re.IGNORECASE)
         for report in (file.with_name(stem + suffix) for suffix in REPORTS):
             if report.is_file() and file.stat().st_mtime < report.stat().st_mtime:
-                notes.append(f"{file} is older than {report.name}, so it may be of an earlier recording: export "
-                             f"that again, with `nsys export --type sqlite --force-overwrite=true {WITH_PAYLOADS}`")
+                notes.append(
+                    f"{file} is older than {report.name}, so it may be of an earlier recording: export "
+                    f"that again, with `nsys export --type sqlite --force-overwrite=true {WITH_PAYLOADS}`"
+                )
     return notes if len(notes) < 3 else [notes[0], f"{len(notes) - 1} more exports are older than their reports"]
 
 
@@ -71,16 +73,19 @@ def plain_export(file: Path, scratch: Path) -> Path:
 
 
 def _run(command: list[str]) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, errors="replace",
-                          timeout=_EXPORT_TIMEOUT_S, check=False)
+    return subprocess.run(
+        command, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=_EXPORT_TIMEOUT_S, check=False
+    )
 
 
 def _export(report: Path, target: Path) -> None:
     command = ["nsys", "export", "--type", "sqlite", "--force-overwrite=true"]
     by_hand = shlex.join([*command, WITH_PAYLOADS, "--output", str(report.with_suffix(".sqlite")), str(report)])
     if not shutil.which("nsys"):
-        raise ResultError(f"{report}: only nsys can read it, which is not on PATH: run `{by_hand}` where it is "
-                          "installed, and give the export")
+        raise ResultError(
+            f"{report}: only nsys can read it, which is not on PATH: run `{by_hand}` where it is "
+            "installed, and give the export"
+        )
     print(f"Exporting {report} with nsys ...", file=sys.stderr)
     try:
         usage = _run(["nsys", "export", "--help"])
@@ -90,5 +95,7 @@ def _export(report: Path, target: Path) -> None:
         raise ResultError(f"{report}: nsys did not export it within an hour: run `{by_hand}`") from None
     if done.returncode != 0 or not target.is_file():
         said = " ".join((done.stderr.strip() or done.stdout).split())[-300:]
-        raise ResultError(f"{report}: nsys cannot export it ({said}): check that the file is whole, and run "
-                          f"`{by_hand}` with an nsys that is as new as the one that recorded it")
+        raise ResultError(
+            f"{report}: nsys cannot export it ({said}): check that the file is whole, and run "
+            f"`{by_hand}` with an nsys that is as new as the one that recorded it"
+        )

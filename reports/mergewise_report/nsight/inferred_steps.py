@@ -31,7 +31,7 @@ def infer_steps(launched: Launches, autograd_threads: set[int]) -> InferredSteps
     if not kernels:
         return None
     # A data loader's kernels have other streams.
-    (stream, _), = Counter(work.stream for _, work in kernels).most_common(1)
+    ((stream, _),) = Counter(work.stream for _, work in kernels).most_common(1)
     threads = Counter(call.thread for call, work in kernels if work.stream == stream)
     kernels = [(call, work) for call, work in kernels if call.thread in threads]
     backward = autograd_threads & threads.keys() or _unnamed_autograd_thread(threads, launched)
@@ -99,11 +99,19 @@ def _graph_launches(launched: Launches) -> Iterator[Call]:
 
 def _are_alike(steps: list[Range], launched: Launches) -> bool:
     """Most steps that communicate must have the same number of collectives, and about as many launches."""
+
     def counts(times: list[int]) -> list[int]:
         return [bisect_left(times, one.end) - bisect_left(times, one.start) for one in steps]
 
-    shapes = [(sent, size) for sent, size in zip(counts([call.start for call, work in launched if work.is_nccl]),
-                                                 counts([call.start for call, _ in launched]), strict=True) if sent]
+    shapes = [
+        (sent, size)
+        for sent, size in zip(
+            counts([call.start for call, work in launched if work.is_nccl]),
+            counts([call.start for call, _ in launched]),
+            strict=True,
+        )
+        if sent
+    ]
     if len(shapes) < _MIN_STEPS:
         return False
     usual = median(size for _, size in shapes)

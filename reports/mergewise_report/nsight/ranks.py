@@ -15,8 +15,12 @@ from mergewise_report.nsight.inferred_steps import infer_steps
 
 _NCCL_RANGE = re.compile(r"nccl[A-Z:]|NCCL$|record_param_comms")
 _RANKS = "No. of ranks"
-_LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
-              ("SLURM_PROCID", "SLURM_NTASKS"))
+_LAUNCHERS = (
+    ("RANK", "WORLD_SIZE"),
+    ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"),
+    ("PMI_RANK", "PMI_SIZE"),
+    ("SLURM_PROCID", "SLURM_NTASKS"),
+)
 
 
 @dataclass
@@ -50,8 +54,10 @@ class Training:
         if self.world_size == len(self.ranks):
             return {key: (str(sorted(ranks)), len(ranks)) for key, ranks in members.items() if len(ranks) > 1}
         sizes = {payload.get(COMMUNICATOR): payload[_RANKS] for rank in self.ranks for payload in rank.communicators}
-        return {key: (f"communicator {index}" if len(members) > 1 else "", sizes.get(key, 0))
-                for index, key in enumerate(members, 1)}
+        return {
+            key: (f"communicator {index}" if len(members) > 1 else "", sizes.get(key, 0))
+            for index, key in enumerate(members, 1)
+        }
 
 
 def training_in(exports: list[Export], step: str, world_size: int | None) -> Training:
@@ -81,8 +87,10 @@ def _ranks_in(export: Export, step: str) -> list[Rank]:
         raise ResultError(f"{export.file}: lacks the kernels of its CUDA graphs: record with `--cuda-graph-trace=node`")
     found = [rank for process in export.processes_with_kernels() for rank in _ranks_of_process(export, process, step)]
     if not found:
-        raise ResultError(f"{export.file}: has no GPU kernels: record with `nsys profile --trace=cuda,nvtx`, and give "
-                          "`mergewise run` the option `--nvtx groups`")
+        raise ResultError(
+            f"{export.file}: has no GPU kernels: record with `nsys profile --trace=cuda,nvtx`, and give "
+            "`mergewise run` the option `--nvtx groups`"
+        )
     # The workers of a data loader can use a GPU too.
     return sorted([rank for rank in found if rank.collectives] or found, key=lambda rank: (rank.device, rank.process))
 
@@ -91,8 +99,9 @@ def _ranks_of_process(export: Export, process: int, step: str) -> Iterator[Rank]
     ranges, launched = export.ranges(process), export.launched(process)
     collectives = collectives_of(launched, ranges)
     # NCCL's ranges, and those that PyTorch puts around them, hold most launches of a job that mainly communicates.
-    possible = steps.possible_steps([span for span in ranges if not _NCCL_RANGE.match(span.name)],
-                                    [call.start for call, _ in launched])
+    possible = steps.possible_steps(
+        [span for span in ranges if not _NCCL_RANGE.match(span.name)], [call.start for call, _ in launched]
+    )
     marks = steps.named_steps(ranges, step) if step else possible.get(next(filter(steps.is_step, possible), ""), [])
     names = [steps.plain_name(members[0].name)[:60] for family, members in possible.items() if "::" not in family]
     created = [span.payload for span in ranges if span.payload and _RANKS in span.payload]
@@ -102,17 +111,30 @@ def _ranks_of_process(export: Export, process: int, step: str) -> Iterator[Rank]
         on_device = [(call, task) for call, task in launched if task.device == device]
         inferred = None if marks or step else infer_steps(on_device, named)
         own, evidence = inferred or (marks, "")
-        yield Rank(export, process, device, {key: call for key, call in collectives.items() if key.device == device},
-                   [payload for payload in created if payload.get("CUDA device", device) == device],
-                   list(filter(is_nccl_call, ranges)), named or _second_threads(launched, own), own, names, evidence)
+        yield Rank(
+            export,
+            process,
+            device,
+            {key: call for key, call in collectives.items() if key.device == device},
+            [payload for payload in created if payload.get("CUDA device", device) == device],
+            list(filter(is_nccl_call, ranges)),
+            named or _second_threads(launched, own),
+            own,
+            names,
+            evidence,
+        )
 
 
 def _second_threads(launched: list[tuple[Call, Work]], marks: list[Range]) -> set[int]:
     """Where threads have no names, autograd's is the one that shares a stream with the thread of the steps."""
-    counts = Counter((call.thread, task.stream) for call, task in launched
-                     if task.table == KERNELS and not task.is_nccl)
-    return {thread for (thread, stream), count in counts.items()
-            if marks and thread != marks[0].thread and counts[marks[0].thread, stream] and count > counts.total() / 10}
+    counts = Counter(
+        (call.thread, task.stream) for call, task in launched if task.table == KERNELS and not task.is_nccl
+    )
+    return {
+        thread
+        for (thread, stream), count in counts.items()
+        if marks and thread != marks[0].thread and counts[marks[0].thread, stream] and count > counts.total() / 10
+    }
 
 
 def _recorded_places(rank: Rank, alone: bool) -> list[tuple[int | None, int]]:
@@ -121,8 +143,11 @@ def _recorded_places(rank: Rank, alone: bool) -> list[tuple[int | None, int]]:
     by_launcher = [(variables.get(own), variables[size]) for own, size in _LAUNCHERS if variables.get(size, 0) > 1]
     largest = max(rank.communicators, key=lambda payload: payload[_RANKS], default={})
     named = re.search(r"rank[-_.]?([0-9]{1,7})", rank.export.file.name.lower()) if alone else None
-    return [by_launcher[0] if by_launcher else (None, 0), (largest.get("Rank"), largest.get(_RANKS, 0)),
-            (int(named[1]) if named else None, 0)]
+    return [
+        by_launcher[0] if by_launcher else (None, 0),
+        (largest.get("Rank"), largest.get(_RANKS, 0)),
+        (int(named[1]) if named else None, 0),
+    ]
 
 
 def _number_ranks(training: Training) -> None:
@@ -133,8 +158,10 @@ def _number_ranks(training: Training) -> None:
     for rank, (number, _) in zip(ranks, sources[0], strict=True):
         events = (rank.export.host, rank.export.epoch, rank.process, rank.device, *list(rank.collectives)[-1:])
         if (twin := seen.setdefault(events if number is None else (number,), rank)) is not rank:
-            raise ResultError(f"{twin.export.file} and {rank.export.file} are profiles of the same rank: give each "
-                              "rank of one run once")
+            raise ResultError(
+                f"{twin.export.file} and {rank.export.file} are profiles of the same rank: give each "
+                "rank of one run once"
+            )
     distinct = (places for places in sources if len({number for number, _ in places} - {None}) == len(ranks))
     if recorded := next(distinct, None):
         for rank, (number, _) in zip(ranks, recorded, strict=True):
@@ -157,11 +184,15 @@ def _number_steps(training: Training, step: str) -> None:
     first = training.ranks[0]
     # Steps that were found in different ways would not begin at the same point.
     if lacking := next((rank for rank in training.ranks if not rank.steps), None) or (
-            len({rank.inferred_from for rank in training.ranks}) > 1
-            and next(rank for rank in training.ranks if rank.inferred_from)):
+        len({rank.inferred_from for rank in training.ranks}) > 1
+        and next(rank for rank in training.ranks if rank.inferred_from)
+    ):
         examples = " or ".join(map(repr, lacking.possible_steps[:3]))
-        remedy = (f"name the step's range with --step, such as {examples}" if examples
-                  else 'put each step into `torch.cuda.nvtx.range("step")`')
+        remedy = (
+            f"name the step's range with --step, such as {examples}"
+            if examples
+            else 'put each step into `torch.cuda.nvtx.range("step")`'
+        )
         if step:
             raise ResultError(f"--step: {lacking.export.file} has no NVTX range {step!r}: {remedy}")
         training.notes.append(f"found no NVTX range of a step in {lacking.export.file}: {remedy}")
@@ -182,10 +213,16 @@ def _number_steps(training: Training, step: str) -> None:
 
 def _steps_after(first: Rank, rank: Rank) -> int:
     """Returns how many steps later the rank's recording began. A step's last collective ends on all ranks at once."""
+
     def ends(of: Rank) -> list[tuple[int, int]]:
         index, places = RangeIndex(of.steps), {step.start: i for i, step in enumerate(of.steps)}
-        return list({places[around.start]: of.export.epoch + call.end
-                     for call in of.collectives.values() if (around := index.around(call.launched))}.items())
+        return list(
+            {
+                places[around.start]: of.export.epoch + call.end
+                for call in of.collectives.values()
+                if (around := index.around(call.launched))
+            }.items()
+        )
 
     ours, theirs = ends(first), ends(rank)
     one_clock = rank.export is first.export or rank.export.host == first.export.host != ""

@@ -42,6 +42,7 @@ def named_steps(ranges: list[Range], name: str) -> list[Range]:
 
 def possible_steps(ranges: list[Range], launches: list[int]) -> dict[str, list[Range]]:
     """Returns the families of ranges that contain most launches of their time. Repeated and full ones come first."""
+
     def count(start: int, end: int) -> int:
         return bisect_right(launches, end) - bisect_left(launches, start)
 

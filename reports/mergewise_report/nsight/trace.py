@@ -22,9 +22,13 @@ _FIRST_SHAPE = re.compile(r", sizes = \[\[([0-9, ]*)\]")
 def write_traces(training: Training, directory: Path) -> None:
     groups = training.groups()
     for index, rank in enumerate(training.ranks):
-        header = {"nsight_export": str(rank.export.file), "nsight_notes": [] if index else training.notes,
-                  "host_name": rank.export.host, "baseTimeNanoseconds": rank.export.epoch,
-                  "distributedInfo": {"backend": "nccl", "rank": rank.number, "world_size": training.world_size}}
+        header = {
+            "nsight_export": str(rank.export.file),
+            "nsight_notes": [] if index else training.notes,
+            "host_name": rank.export.host,
+            "baseTimeNanoseconds": rank.export.epoch,
+            "distributedInfo": {"backend": "nccl", "rank": rank.number, "world_size": training.world_size},
+        }
         events = chain(_work(rank, groups), _calls(rank), _ranges(rank))
         with gzip.open(directory / f"{index}.json.gz", "wt", 1, encoding="utf-8", errors="replace") as file:
             file.write(json.dumps(header, ensure_ascii=False)[:-1] + ', "traceEvents": [')
@@ -36,8 +40,15 @@ def write_traces(training: Training, directory: Path) -> None:
 
 
 def _event(row: Call | Range | Work, category: str, name: str, arguments: Event) -> Event:
-    return {"ph": "X", "cat": category, "name": name, "tid": 0 if isinstance(row, Work) else row.thread & 0xFFFFFF,
-            "ts": row.start / 1e3, "dur": (row.end - row.start) / 1e3, "args": arguments}
+    return {
+        "ph": "X",
+        "cat": category,
+        "name": name,
+        "tid": 0 if isinstance(row, Work) else row.thread & 0xFFFFFF,
+        "ts": row.start / 1e3,
+        "dur": (row.end - row.start) / 1e3,
+        "args": arguments,
+    }
 
 
 def _work(rank: Rank, groups: dict[int | None, tuple[str, int]]) -> Iterator[Event]:
@@ -48,8 +59,13 @@ def _work(rank: Rank, groups: dict[int | None, tuple[str, int]]) -> Iterator[Eve
         if one := rank.collectives.get(work):
             group, size = groups.get(one.communicator, ("", 0))
             scatters = one.name.replace("_", "").startswith("reducescatter")
-            known |= {"Collective name": one.name, "dtype": one.type, "bytes": one.bytes * (size if scatters else 1),
-                      "Process Group Ranks": group, "Group size": size}
+            known |= {
+                "Collective name": one.name,
+                "dtype": one.type,
+                "bytes": one.bytes * (size if scatters else 1),
+                "Process Group Ranks": group,
+                "Group size": size,
+            }
         yield _event(work, _CATEGORIES[work.table], work.name, known)
 
 

@@ -19,8 +19,12 @@ def _is_accepted(before: Row, after: Row | None, threshold: float) -> bool:
     if before.verdict == "not comparable":
         return not after or after.verdict != before.verdict
     # The first of two steps, or a step that is too recent for a verdict, is accepted too: the baseline gets slower.
-    return bool(after and after.base and before.base and direction(before.unit) * math.log(after.base / before.base)
-                >= math.log1p(before.threshold or threshold))
+    return bool(
+        after
+        and after.base
+        and before.base
+        and direction(before.unit) * math.log(after.base / before.base) >= math.log1p(before.threshold or threshold)
+    )
 
 
 @contextmanager
@@ -39,6 +43,6 @@ def move(history: History, label: str, names: list[str]) -> None:
     else:
         history.anchors.append(Baseline(label, lookup.now()))
         labels = history.labels
-        later = set(labels[labels.index(label) + 1:])
+        later = set(labels[labels.index(label) + 1 :])
         history.case_anchors = {name: own for name, own in history.case_anchors.items() if own in later}
     history.case_anchors = {name: own for name, own in history.case_anchors.items() if own != history.baseline}

@@ -117,7 +117,8 @@ def _best_ramp(part: Array) -> tuple[int, float]:
     """Fits a line that is flat and then sloped. Returns where the slope begins, and the residual sum of squares."""
     centred, rising = part - part.mean(), np.arange(1.0, len(part))
     explained = np.cumsum(np.cumsum(centred[::-1]))[:-1] ** 2 / (
-        np.cumsum(rising**2) - np.cumsum(rising) ** 2 / len(part))
+        np.cumsum(rising**2) - np.cumsum(rising) ** 2 / len(part)
+    )
     return len(part) - 1 - int(explained.argmax()), float(centred @ centred - explained.max())
 
 
@@ -143,16 +144,21 @@ class _Levels:
         self.calm = _Level(np.clip(series, nearby - 1.5 * spreads, nearby + 1.5 * spreads), series, 1 / spreads**2)
         self.boundaries = _boundaries(self.calm, scale.critical)
         # The first or last entry forms a level of its own if it deviates more than spikes do.
-        for at, boundary, rest in ((0, 1, slice(1, min([*self.boundaries, len(series)]))),
-                                 (-1, len(series) - 1, slice(max([0, *self.boundaries]), -1))):
+        for at, boundary, rest in (
+            (0, 1, slice(1, min([*self.boundaries, len(series)]))),
+            (-1, len(series) - 1, slice(max([0, *self.boundaries]), -1)),
+        ):
             others = self.calm[rest]
             if others and abs(series[at] - others.mean()) > scale.alone[at] * math.hypot(spreads[at], others.error()):
                 self.calm.values[at] = series[at]
                 self.boundaries = sorted({*self.boundaries, boundary})
         spans = list(pairwise([0, *self.boundaries, len(series)]))
         means = [self.calm[begin:end].mean() for begin, end in spans]
-        self.steps = [boundary for boundary, (old, new) in zip(self.boundaries, pairwise(means), strict=True)
-                      if abs(new - old) >= inference.bounds(scale.threshold, spreads[boundary])[0]]
+        self.steps = [
+            boundary
+            for boundary, (old, new) in zip(self.boundaries, pairwise(means), strict=True)
+            if abs(new - old) >= inference.bounds(scale.threshold, spreads[boundary])[0]
+        ]
         spans = [span for span in spans if span[1] > baseline]
         self.begins = [begin for begin, _ in spans]
         self.parts = [self.calm[begin:end] for begin, end in spans]
@@ -161,7 +167,7 @@ class _Levels:
         """Applies tests beyond significance, because checking every case every night multiplies the false alarms."""
         # A busy machine has bursts of spikes, so a short level must stand out from as many of the recent spikes.
         if 1 < len(new) < _RECENT:
-            spikes = np.sort(np.sign(change) * (old.raw[-noise.RECENT:] - old.mean()))[-len(new):]
+            spikes = np.sort(np.sign(change) * (old.raw[-noise.RECENT :] - old.mean()))[-len(new) :]
             if np.minimum(spikes, 1.25 * abs(change)).mean() > max(0.9 * abs(change), _MIN_BURST):
                 return False
         # With heavy tails, two spikes in a row do happen. Also, a spurious short level that contains the baseline would
@@ -178,16 +184,15 @@ class _Levels:
         interval = change - self.scale.quantile * error, change + self.scale.quantile * error
         sure, limits = apart and self._is_sure(old, new, change, error), self.limits
         if sure:  # A change that counted in a quiet period still counts when the noise has grown.
-            limits = inference.bounds(self.scale.threshold, float(self.spreads[-len(new):].min()))[0], limits[1]
+            limits = inference.bounds(self.scale.threshold, float(self.spreads[-len(new) :].min()))[0], limits[1]
         verdict = inference.verdict_of(change, interval, sure, limits)
         return Trend(Finding(verdict, change, *interval, limits[0]), old.mean(), self.steps)
 
     def cause(self, sign: float, threshold: float) -> tuple[str, int]:
-        """Returns ("step", index) for the latest step above the threshold, or ("drift", index) if a ramp fits better.
-        """
+        """Returns ("step", index) for the latest step above the threshold, or ("drift", index) if a ramp fits better."""
         jumps = [sign * float(new.mean() - old.mean()) for old, new in pairwise(self.parts)]
         steps = [begin for begin, jump in zip(self.begins[1:], jumps, strict=True) if jump >= threshold]
-        begin, left = _best_ramp(self.calm.values[self.begins[0]:])
+        begin, left = _best_ramp(self.calm.values[self.begins[0] :])
         of_levels = sum(len(part) * float(part.values.var()) for part in self.parts)
         if steps and of_levels + self.scale.spread**2 * (10 * (len(jumps) - 1) - 2) < left:
             return "step", steps[-1]
@@ -201,10 +206,10 @@ class _Levels:
         else:
             # A changepoint may be found one entry late, which leaves an accepted step's baseline in the older level.
             # A baseline far from its level's end is no such case, and its own noise must not excuse a later step.
-            after = first[self.baseline - self.begins[0]:]
+            after = first[self.baseline - self.begins[0] :]
             accepted = after.mean() if len(after) > 2 * _RECENT else self.series[self.baseline]
             beyond = np.sign(last.mean() - first.mean()) * (last.mean() - accepted)
-            least = inference.bounds(self.scale.threshold, self.spreads[self.baseline:].min())[0]
+            least = inference.bounds(self.scale.threshold, self.spreads[self.baseline :].min())[0]
             trend = self.compare(first, last, beyond > least / 4)
         trend.reference_end = self.begins[0] + len(first)
         if trend.finding.verdict in ("slower", "faster"):
@@ -218,8 +223,12 @@ class _Levels:
         # This is the smallest step that three entries would show. A single entry can always be taken for a spike.
         error = math.hypot(first.error(), self.scale.spread / math.sqrt(3))
         detectable = max(self.limits[0], self.scale.critical * error) + inference.POWER * error
-        return replace(trend, finding=replace(trend.finding, detectable=detectable), newest_begin=self.begins[-1],
-                       margin=self.scale.quantile * self.scale.spread)
+        return replace(
+            trend,
+            finding=replace(trend.finding, detectable=detectable),
+            newest_begin=self.begins[-1],
+            margin=self.scale.quantile * self.scale.spread,
+        )
 
     def _doubted(self, trend: Trend) -> Trend:
         """Changes the verdict to "unclear" if the newest entry alone contradicts it. The next entry then decides."""
@@ -235,7 +244,7 @@ class _Levels:
 def _with_gross_loss(trend: Trend, series: Array, baseline: int, scale: _Scale, gross: float) -> Trend:
     """A few spikes in a short series make its noise seem so large that no step is significant."""
     end = max(baseline + 1, MIN_ENTRIES)
-    usual = series[end - MIN_ENTRIES:end]
+    usual = series[end - MIN_ENTRIES : end]
     # The baseline's own value counts too, because it may have accepted a step that had only just begun.
     limit = max(float(np.quantile(usual, 0.75)), float(series[baseline])) + max(gross, math.log1p(scale.threshold))
     began = int(np.flatnonzero(series < limit)[-1]) + 1
@@ -252,7 +261,7 @@ def _has_quorum(values: list[Array], spreads: Array, care: Care) -> bool:
     """Whether enough series rose in their newest entry. A slower link slows several cases, but a spike only one."""
     if not care.quorum:
         return True
-    rises = np.array([series[-1] - np.median(series[-MIN_ENTRIES - 1:-1]) for series in values])
+    rises = np.array([series[-1] - np.median(series[-MIN_ENTRIES - 1 : -1]) for series in values])
     risen = np.count_nonzero(rises >= np.maximum(care.least_alone / 2, 2 * spreads))
     return bool(risen >= max(min(2, len(values)), care.quorum * len(values)))
 
@@ -263,19 +272,20 @@ def trends(all_series: list[tuple[Array, int]], threshold: float, care: Care = U
         return []
     values = [series for series, _ in all_series]
     periods = [noise.period_begins(series) for series in values]
-    recent = [series[begins[-1]:] for series, begins in zip(values, periods, strict=True)]
+    recent = [series[begins[-1] :] for series, begins in zip(values, periods, strict=True)]
     present, degrees = inference.moderated(*np.array([noise.variance_of(series) for series in recent]).T)
     spreads = [noise.spreads_of(*inputs) for inputs in zip(values, periods, present.tolist(), strict=True)]
     criticals = (-special.stdtrit(degrees, care.alpha_share * _ALPHA / max(len(all_series), _MIN_TESTS))).tolist()
     quantiles = special.stdtrit(degrees, 0.975).tolist()
     # The size of spikes is estimated from all cases, because real machines have heavier tails than a t distribution.
-    spikes = [(np.abs(series - _median_filter(series)) / own)[2:-1]
-              for series, own in zip(values, spreads, strict=True)]
+    spikes = [
+        (np.abs(series - _median_filter(series)) / own)[2:-1] for series, own in zip(values, spreads, strict=True)
+    ]
     ever, lately = (max(float(own[begin:].max()) for own in spikes) for begin in (0, -_SPIKE_MEMORY))
     least_alone = care.least_alone if _has_quorum(values, present, care) else math.inf
     found = []
     for at, (series, baseline) in enumerate(all_series):
-        spike = max(lately, float(spikes[at][-min(len(recent[at]), noise.MEMORY):].max()))
+        spike = max(lately, float(spikes[at][-min(len(recent[at]), noise.MEMORY) :].max()))
         alone = max(criticals[at], 1.5 * ever), max(criticals[at], 1.5 * spike, least_alone / present[at])
         scale = _Scale(threshold, care.least_doubt, float(present[at]), quantiles[at], criticals[at], alone)
         trend = _Levels(series, spreads[at], baseline, scale).trend()

@@ -19,8 +19,9 @@ from mergewise_track.verdicts import Row
 
 # The collectives of a single night fail only if they are 50 % slower, and if a fifth of the cases rose with them, as
 # they would on a slower link. Three nights at twice the usual time fail however noisy the case is.
-COLLECTIVES_CARE = changepoints.Care(collectives.ALPHA_SHARE, least_alone=math.log(1.5), quorum=0.2, least_doubt=1.3,
-                                     gross=math.log(2))
+COLLECTIVES_CARE = changepoints.Care(
+    collectives.ALPHA_SHARE, least_alone=math.log(1.5), quorum=0.2, least_doubt=1.3, gross=math.log(2)
+)
 _CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
 _NOISY = "too noisy, or too near the threshold: more entries may settle it"
 _FAR_FROM_ZERO_NS = 5e6  # Earlier releases stored hyperfine's times of 0 as a problem, and those may be this long.
@@ -30,7 +31,7 @@ class _Check:
     def __init__(self, history: History, lines: list[Line], newest: str) -> None:
         self.labels = history.labels
         self.newest = self.labels.index(newest)
-        self.software = software_of(history)[:self.newest + 1]
+        self.software = software_of(history)[: self.newest + 1]
         self.places = {label: place for place, label in enumerate(self.labels)}
         self.history = history
         self.by_name: dict[str, list[Line]] = {}
@@ -56,21 +57,29 @@ class _Check:
         return new.has(self.newest) and bool(old.entries) and not new.has(old.entries[-1])
 
     def absent(self, line: Line) -> Row | None:
-        """Reports a case without a new value. Returns None if it ended before the baseline or moved to another machine.
-        """
+        """Reports a case without a new value. Returns None if it ended before the baseline or moved to another machine."""
         expected = bool(line.entries) and max([line.entries[-1], *line.repeated]) >= self.baseline_of(line)
         if problem := line.problems.get(self.newest):
             verdict = "skipped" if not expected and problem.kind == "skipped" else "missing"
-            return Row(line.name, verdict, problem.text, expected, line.series.unit,
-                       due=expected or problem.kind == "failed")
+            return Row(
+                line.name, verdict, problem.text, expected, line.series.unit, due=expected or problem.kind == "failed"
+            )
         if not expected or any(self._succeeds(other, line) for other in self._namesakes(line)):
             return None
         if line.series.name in self.replaced:
-            return Row(line.name, "not comparable", f"{release_changes.BATCH_CHANGED.text}: move the baseline",
-                       unit=line.series.unit, base=line.values[-1], due=False,
-                       why_not_comparable=release_changes.BATCH_CHANGED.text)
-        advice = (f"last measured at {self.labels[line.entries[-1]]}: measure it again, `history rename` it, or end it "
-                  "with `history baseline --case`")
+            return Row(
+                line.name,
+                "not comparable",
+                f"{release_changes.BATCH_CHANGED.text}: move the baseline",
+                unit=line.series.unit,
+                base=line.values[-1],
+                due=False,
+                why_not_comparable=release_changes.BATCH_CHANGED.text,
+            )
+        advice = (
+            f"last measured at {self.labels[line.entries[-1]]}: measure it again, `history rename` it, or end it "
+            "with `history baseline --case`"
+        )
         return Row(line.name, "missing", advice, True, line.series.unit, base=line.values[-1])
 
     def moved(self, line: Line) -> Row | None:
@@ -80,10 +89,17 @@ class _Check:
             if line.entries[0] > baseline and baseline in other.entries and self._succeeds(line, other):
                 differing = list(map(str, changes(dict(other.series.machine), dict(line.series.machine))))
                 advice = "; ".join([*differing, "move the baseline to accept this machine"])
-                return Row(line.name, "not comparable", advice, unit=line.series.unit, new=line.values[-1],
-                           why_not_comparable="; ".join(differing),
-                           base=other.values[other.at(baseline)] if other.series.unit == line.series.unit else None,
-                           changed=entry_changes(self.software[baseline], self.software[-1]), low_power=True)
+                return Row(
+                    line.name,
+                    "not comparable",
+                    advice,
+                    unit=line.series.unit,
+                    new=line.values[-1],
+                    why_not_comparable="; ".join(differing),
+                    base=other.values[other.at(baseline)] if other.series.unit == line.series.unit else None,
+                    changed=entry_changes(self.software[baseline], self.software[-1]),
+                    low_power=True,
+                )
         return None
 
     def from_zero(self, line: Line) -> Row | None:
@@ -93,9 +109,16 @@ class _Check:
         if not was_zero or line.series.unit != "ns" or line.values[-1] < _FAR_FROM_ZERO_NS:
             return None
         old, new = line.software[baseline], line.software[self.newest]
-        return Row(line.name, "slower", FROM_ZERO_ADVICE, True, base=0, new=line.values[-1],
-                   changed=entry_changes(self.software[baseline], self.software[-1]),
-                   cause=causes.cause_of([], [], line.values[-1], software_changes([old], [new])))
+        return Row(
+            line.name,
+            "slower",
+            FROM_ZERO_ADVICE,
+            True,
+            base=0,
+            new=line.values[-1],
+            changed=entry_changes(self.software[baseline], self.software[-1]),
+            cause=causes.cause_of([], [], line.values[-1], software_changes([old], [new])),
+        )
 
     def with_bad_nodes(self, line: Line, row: Row, trend: changepoints.Trend) -> Row:
         """Names the slow nodes of a case. It fails if the newest entry ran on one that the baseline did not accept."""
@@ -107,9 +130,19 @@ class _Check:
             sides = [entry for entry in line.entries if entry not in node.entries][-WINDOW:], node.entries[-WINDOW:]
             fast, slow = ([line.details.get(entry, NO_DETAILS) for entry in side] for side in sides)
             advice = f"repair or exclude {' or '.join(node.names)}, or accept it by moving the baseline"
-            return Row(line.name, "slower", printable(advice), True, row.unit, base, new, new / base,
-                       began=self.labels[node.entries[0]], changed=row.changed,
-                       cause=causes.cause_of(fast, slow, new - base, SoftwareChanges([str(node)])))
+            return Row(
+                line.name,
+                "slower",
+                printable(advice),
+                True,
+                row.unit,
+                base,
+                new,
+                new / base,
+                began=self.labels[node.entries[0]],
+                changed=row.changed,
+                cause=causes.cause_of(fast, slow, new - base, SoftwareChanges([str(node)])),
+            )
         if names := [name for node in line.bad_nodes for name in node.names]:
             # The slow nodes explain the noise, so more entries would not settle the case.
             is_only_noisy = row.verdict == "unclear" and not trend.kind
@@ -119,8 +152,10 @@ class _Check:
 
     def with_details(self, line: Line, row: Row) -> Row:
         """Adds what the baseline's entry and the newest one record: their flags, and a change of the plan."""
-        old, new = (line.details.get(entry, NO_DETAILS)
-                    for entry in (line.entries[line.at(self.baseline_of(line))], self.newest))
+        old, new = (
+            line.details.get(entry, NO_DETAILS)
+            for entry in (line.entries[line.at(self.baseline_of(line))], self.newest)
+        )
         row.doubt(old.distrust if len(line.entries) > 1 else (), new.distrust)
         if plan := causes.plan_change(line.name, [old], [new]):
             row.changed = [*row.changed, plan]
@@ -143,23 +178,45 @@ class _Check:
             return row
         if change.refitted and not row.fails:
             own = f"at {self.labels[current.entries[0]]}, {change.text}"
-            return Row(line.name, "not comparable", f"{own}: check the link, and move the baseline to accept it",
-                       base=line.values[line.at(self.baseline_of(line))], new=line.values[-1], changed=row.changed,
-                       low_power=True, distrust=row.distrust, why_not_comparable=own, refitted=True)
+            return Row(
+                line.name,
+                "not comparable",
+                f"{own}: check the link, and move the baseline to accept it",
+                base=line.values[line.at(self.baseline_of(line))],
+                new=line.values[-1],
+                changed=row.changed,
+                low_power=True,
+                distrust=row.distrust,
+                why_not_comparable=own,
+                refitted=True,
+            )
         own = f"at {self.labels[current.entries[0]]}, {change.text}: earlier entries are not compared"
         verdict = row.verdict if len(current.entries) >= changepoints.MIN_ENTRIES else "not comparable"
-        return replace(row, verdict=verdict, advice="; ".join(filter(None, [own, row.advice])),
-                       why_not_comparable=own * (verdict == "not comparable"),
-                       due=row.due and (change.due or verdict != "not comparable"))
+        return replace(
+            row,
+            verdict=verdict,
+            advice="; ".join(filter(None, [own, row.advice])),
+            why_not_comparable=own * (verdict == "not comparable"),
+            due=row.due and (change.due or verdict != "not comparable"),
+        )
 
     def young(self, whole: Line) -> Row:
         """The entries of other fits count towards the number, but their steps are not shown."""
         line, count = whole.since_changed_work()[0], len(whole.since_changed_work(by_fits=False)[0].entries)
         advice = f"it has {count} of the {changepoints.MIN_ENTRIES} entries needed to estimate its noise"
         base, new = line.values[line.at(self.baseline_of(line))], line.values[-1]
-        return Row(line.name, "unclear", advice, unit=line.series.unit, base=base, new=new, ratio=new / base,
-                   due=False, low_power=len(line.entries) > 1,
-                   changed=entry_changes(self.software[self.baseline_of(line)], self.software[-1]))
+        return Row(
+            line.name,
+            "unclear",
+            advice,
+            unit=line.series.unit,
+            base=base,
+            new=new,
+            ratio=new / base,
+            due=False,
+            low_power=len(line.entries) > 1,
+            changed=entry_changes(self.software[self.baseline_of(line)], self.software[-1]),
+        )
 
     def judged(self, line: Line, trend: changepoints.Trend) -> Row:
         row = Row(line.name, "", unit=line.series.unit, base=math.exp(direction(line.series.unit) * trend.reference))
@@ -170,11 +227,16 @@ class _Check:
             first = max((boundary for boundary in trend.boundaries if boundary < trend.reference_end), default=0)
             # Levels that differ by less than the threshold are fast or slow alike.
             steps = [at for at in trend.boundaries if at >= trend.reference_end and trend.kind != "drift"]
-            software = line.software_between(range(first, min(steps, default=trend.reference_end)),
-                                             range(max(steps, default=trend.newest_begin), len(line.entries)))
-            row.cause = causes.cause_of(line.window(first, trend.reference_end),
-                                        line.window(trend.newest_begin, len(line.entries)),
-                                        row.new - (row.base or 0), software)
+            software = line.software_between(
+                range(first, min(steps, default=trend.reference_end)),
+                range(max(steps, default=trend.newest_begin), len(line.entries)),
+            )
+            row.cause = causes.cause_of(
+                line.window(first, trend.reference_end),
+                line.window(trend.newest_begin, len(line.entries)),
+                row.new - (row.base or 0),
+                software,
+            )
         if trend.began is not None:
             row.began = self.labels[line.entries[trend.began]]
             row.advice = _CAUSES[trend.kind].format(row.began)
@@ -188,16 +250,18 @@ class _Check:
             row.advice = "only the newest entry deviates: the next one will decide" if trend.kind else _NOISY
         return row
 
-    def tested(self, lines: list[Line], threshold: float,
-               care: changepoints.Care = changepoints.USUAL_CARE) -> list[Row]:
+    def tested(
+        self, lines: list[Line], threshold: float, care: changepoints.Care = changepoints.USUAL_CARE
+    ) -> list[Row]:
         """Returns a row for each line, and marks its changepoints. Each line needs MIN_ENTRIES comparable values."""
         recent = [line.since_changed_work()[0] for line in lines]
         all_nodes = slow_nodes.slow_nodes([line.hosts_and_values() for line in recent], threshold)
         for line, current, nodes in zip(lines, recent, all_nodes, strict=True):
             line.bad_nodes = current.bad_nodes = nodes
         healthy = [line.without_bad_nodes() for line in recent]
-        series = [(direction(line.series.unit) * np.log(line.values), line.at(self.baseline_of(line)))
-                  for line in healthy]
+        series = [
+            (direction(line.series.unit) * np.log(line.values), line.at(self.baseline_of(line))) for line in healthy
+        ]
         rows = []
         for line, own, trend in zip(lines, healthy, changepoints.trends(series, threshold, care), strict=True):
             boundaries = trend.boundaries
@@ -218,8 +282,9 @@ class _Check:
         is_short = len(current.entries) < changepoints.MIN_ENTRIES or current.entries[0] > self.baseline_of(line)
         return step.refitted or (step.verdict != "not comparable" and has_enough and is_short)
 
-    def _tested_apart(self, lines: dict[int, Line | None], threshold: float,
-                      care: changepoints.Care = changepoints.USUAL_CARE) -> dict[int, Row]:
+    def _tested_apart(
+        self, lines: dict[int, Line | None], threshold: float, care: changepoints.Care = changepoints.USUAL_CARE
+    ) -> dict[int, Row]:
         """Tests another figure of some cases. The split of a loss into its causes describes only a step."""
         known = {index: line for index, line in lines.items() if line}
         rows = self.tested(list(known.values()), threshold, care)
@@ -282,9 +347,12 @@ class _Check:
             line = steps[index][0]
             at = line.at(self.baseline_of(line))
             rows[index] = fitted_jobs.judged(
-                replace(rows[index], base=line.values[at], new=line.values[-1], refitted=True), of_steps.get(index),
-                of_links.get(index), of_sent.get(index),
-                len({line.details[line.entries[own]].ratio_batch for own in (at, -1)}) == 1)
+                replace(rows[index], base=line.values[at], new=line.values[-1], refitted=True),
+                of_steps.get(index),
+                of_links.get(index),
+                of_sent.get(index),
+                len({line.details[line.entries[own]].ratio_batch for own in (at, -1)}) == 1,
+            )
         rows = [self._with_worse_plan(line, row, threshold) for (line, _), row in zip(steps, rows, strict=True)]
         rows = self._with_parts([line for line, _ in steps], rows, threshold)
         slower = {index: row for index, own in of_sent.items() for row in collectives.attach(rows[index], own)}
@@ -311,7 +379,9 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
             young.append((line, judge.with_details(line, judge.moved(line) or judge.young(line))))
         else:
             testable.append(line)
-    steps = [(line, judge.with_details(line, row if row.fails else judge.moved(line) or row))
-             for line, row in zip(testable, judge.tested(testable, threshold), strict=True)]
+    steps = [
+        (line, judge.with_details(line, row if row.fails else judge.moved(line) or row))
+        for line, row in zip(testable, judge.tested(testable, threshold), strict=True)
+    ]
     judged, slower = judge.with_other_figures(young + steps, threshold)
     return [*filter(None, rows), *judged], lines + slower

@@ -71,7 +71,8 @@ def move_series(history: History, moves: dict[int, int]) -> None:
     in_use = {history.series[index].name for addition in history.additions for index in addition.values}
     anchors = history.case_anchors
     history.case_anchors = {name: label for name, label in anchors.items() if name in in_use} | {
-        names[name]: label for name, label in anchors.items() if name in names}
+        names[name]: label for name, label in anchors.items() if name in names
+    }
 
 
 def new_names(history: History, old: str, new: str) -> dict[str, str]:
@@ -79,8 +80,9 @@ def new_names(history: History, old: str, new: str) -> dict[str, str]:
     old, new = printable(old.strip()), printable(new.strip())
     names = lookup.family(history, old) or lookup.names_of(history)
     words = re.compile(rf"(?<!\w){re.escape(old)}(?!\w)")
-    return {name: words.sub(lambda _: new, printable(name), 1) for name in names
-            if old and words.search(printable(name))}
+    return {
+        name: words.sub(lambda _: new, printable(name), 1) for name in names if old and words.search(printable(name))
+    }
 
 
 def rename_cases(history: History, names: dict[str, str]) -> None:
@@ -90,8 +92,10 @@ def rename_cases(history: History, names: dict[str, str]) -> None:
     moves = dict(zip(olds, index_of(history, news), strict=True))
     if found := collision(history, moves):
         label, name = found[0], history.series[found[1]].name
-        raise BadInput(f"the entry {label} has both {name} and {names[name]}, expected at most one of them: drop one "
-                       "with `mergewise history remove LABEL --case CASE`")
+        raise BadInput(
+            f"the entry {label} has both {name} and {names[name]}, expected at most one of them: drop one "
+            "with `mergewise history remove LABEL --case CASE`"
+        )
     move_series(history, moves)
     renamed = {old: names.get(new, new) for old, new in history.renamed.items()} | names
     history.renamed = {old: new for old, new in renamed.items() if old not in names.values()}
@@ -118,8 +122,10 @@ def _drop(history: History, additions: list[Addition]) -> None:
     for name, date, members in history.dated:
         if all(id(addition) in dropped for addition in members):
             if name == history.baseline or name in history.case_anchors.values():
-                raise BadInput(f"{name} is a baseline, which later entries are compared with: move the baseline with "
-                               "`mergewise history baseline` first")
+                raise BadInput(
+                    f"{name} is a baseline, which later entries are compared with: move the baseline with "
+                    "`mergewise history baseline` first"
+                )
         elif members[0].label in labels:
             for addition in members:
                 addition.date = date
@@ -182,7 +188,7 @@ def put_after(history: History, name: str, other: str) -> None:
             for addition in additions:
                 addition.date = own
     set_date(history, name, date := _just_after(rest[at][1]))
-    for _, own, additions in rest[at + 1:]:
+    for _, own, additions in rest[at + 1 :]:
         if own > date:
             break
         date = _just_after(date)

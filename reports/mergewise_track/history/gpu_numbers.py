@@ -23,8 +23,10 @@ def _with_own_number(one: Measurement) -> Measurement:
 
 def _renumber(history: History, addition: Addition, positions: dict[str, str]) -> None:
     addition.origin = addition.origin or history.fingerprint(addition)
-    series = [structs.replace(history.series[index], name=renumbered(history.series[index].name, positions))
-              for index in addition.values]
+    series = [
+        structs.replace(history.series[index], name=renumbered(history.series[index].name, positions))
+        for index in addition.values
+    ]
     moves = dict(zip(addition.values, corrections.index_of(history, series), strict=True))
     addition.values = {moves[index]: value for index, value in addition.values.items()}
     addition.details = {moves[index]: one for index, one in addition.details.items()}
@@ -37,8 +39,11 @@ def continue_series(history: History, measurements: list[Measurement]) -> list[M
     names = {DEVICE_NUMBER.sub("", one.fields["name"]) for one in new}
     names |= {DEVICE_NUMBER.sub("", now) for old, now in history.renamed.items() if DEVICE_NUMBER.sub("", old) in names}
     related = {index for index, one in enumerate(history.series) if DEVICE_NUMBER.sub("", one.name) in names}
-    entries = [old for additions in history.entries.values() if (old := [
-        one for one in additions if GPU_NUMBERS not in one.software and not related.isdisjoint(one.values)])]
+    entries = [
+        old
+        for additions in history.entries.values()
+        if (old := [one for one in additions if GPU_NUMBERS not in one.software and not related.isdisjoint(one.values)])
+    ]
     if not entries:
         return measurements
     order = max((one.software[GPU_NUMBERS].split() for one in new), key=len)
@@ -53,6 +58,7 @@ def continue_series(history: History, measurements: list[Measurement]) -> list[M
             _renumber(history, addition, positions)
     moved = {name: renumbered(name, positions) for name in before}
     history.case_anchors = {moved.get(name, name): label for name, label in history.case_anchors.items()}
-    history.renamed = {renumbered(old, positions) if now in moved else old: moved.get(now, now)
-                       for old, now in history.renamed.items()}
+    history.renamed = {
+        renumbered(old, positions) if now in moved else old: moved.get(now, now) for old, now in history.renamed.items()
+    }
     return measurements

@@ -37,8 +37,10 @@ def _continue_series(history: History, cases: dict[Series, list[Measurement]], n
     An old series that pooled several cases matches none of them. It continues as a separate series, which is added to
     `cases`.
     """
-    old, current = ({index for addition in history.additions if (addition.naming < naming) == earlier
-                     for index in addition.values} for earlier in (True, False))
+    old, current = (
+        {index for addition in history.additions if (addition.naming < naming) == earlier for index in addition.values}
+        for earlier in (True, False)
+    )
     stored = {history.series[index]: index for index in old}
     successors: dict[Series, dict[Series, list[Measurement]]] = {}
     for series, measurements in cases.items():
@@ -66,11 +68,16 @@ def _continue_series(history: History, cases: dict[Series, list[Measurement]], n
         return []
     corrections.move_series(history, moves)
     pairs = [(history.series[old].name, history.series[new].name) for old, new in moves.items()]
-    said = [f"{old} pooled several cases, which now have their own series. It continues separately as '{new}'."
-            for old, new in pairs if new in pooled_names]
+    said = [
+        f"{old} pooled several cases, which now have their own series. It continues separately as '{new}'."
+        for old, new in pairs
+        if new in pooled_names
+    ]
     if plain := [(old, new) for old, new in pairs if new not in pooled_names]:
-        said.append(f"{len(plain)} series of an earlier release continue under a corrected name or machine, such as "
-                    f"'{plain[0][0]}' as '{plain[0][1]}'.")
+        said.append(
+            f"{len(plain)} series of an earlier release continue under a corrected name or machine, such as "
+            f"'{plain[0][0]}' as '{plain[0][1]}'."
+        )
     return [printable(line) for line in said]
 
 
@@ -98,10 +105,15 @@ def _with_tables(history: History, measurements: list[Measurement]) -> list[Meas
         return history.renamed.get(name, name) in names
 
     tests = repeated_tables.tests_to_split(measurements) | {
-        run.table.test for run in measurements if run.table and is_stored(repeated_tables.numbered(run).fields)}
+        run.table.test for run in measurements if run.table and is_stored(repeated_tables.numbered(run).fields)
+    }
     return repeated_tables.split(measurements, tests) + [
-        run for run in measurements if run.table and run.table.test in tests
-        and (is_stored(run.fields) or (run.legacy and is_stored(run.legacy.fields)))]
+        run
+        for run in measurements
+        if run.table
+        and run.table.test in tests
+        and (is_stored(run.fields) or (run.legacy and is_stored(run.legacy.fields)))
+    ]
 
 
 def _details(case: list[Measurement]) -> Details:
@@ -151,8 +163,12 @@ def _complete(history: History, stopped: Addition, resumed: Addition) -> None:
     names = [name for name, additions in entries.items() if additions[0].label == stopped.label]
     at = names.index(history.entry_of(stopped))
     # A failure is an entry of its own if it follows a result in which no case failed.
-    entry = entries[names[at]] + [addition for name in names[at + 1:at + 2] for addition in entries[name]
-                                  if all(own.has_no_result and own.date in ("", stopped.date) for own in entries[name])]
+    entry = entries[names[at]] + [
+        addition
+        for name in names[at + 1 : at + 2]
+        for addition in entries[name]
+        if all(own.has_no_result and own.date in ("", stopped.date) for own in entries[name])
+    ]
     stopped.origin = stopped.origin or history.fingerprint(stopped)
     stopped.software, stopped.left_out = resumed.software, resumed.left_out
     stopped.values |= resumed.values
@@ -161,25 +177,34 @@ def _complete(history: History, stopped: Addition, resumed: Addition) -> None:
         corrections.remove_additions(history, failures)
 
 
-def add(history: History, label: str, measurements: list[Measurement], notes: list[Note],
-        date: str = "") -> tuple[Addition, bool, list[str]]:
+def add(
+    history: History, label: str, measurements: list[Measurement], notes: list[Note], date: str = ""
+) -> tuple[Addition, bool, list[str]]:
     """Adds measurements. Returns the addition, whether it is new, and messages about renamed or migrated series."""
     cases, said = _by_index(history, measurements)
     runs = {name for run in measurements for name in run.details.runs}
     known = {name for addition in history.additions for name in addition.runs} if runs else set()
     # A retried job and a resumed run come again with their label, and bring no run that is unknown.
-    earlier = next((addition for addition in reversed(history.additions)
-                    if addition.label == label and runs <= known and addition.runs & runs), None)
+    earlier = next(
+        (
+            addition
+            for addition in reversed(history.additions)
+            if addition.label == label and runs <= known and addition.runs & runs
+        ),
+        None,
+    )
     counted = known_runs.Counted(addition for addition in history.additions if addition is not earlier)
     # A known run would pull the median towards its own night. It stays only where no other run has the case.
-    addition = _addition(label, date, {index: counted.new_in(index, case) or case for index, case in cases.items()},
-                         notes)
+    addition = _addition(
+        label, date, {index: counted.new_in(index, case) or case for index, case in cases.items()}, notes
+    )
     if earlier:
         counted.add(earlier)
         changed = [index for index, value in addition.values.items() if value != earlier.values.get(index)]
         fresh = [index for index in changed if any(run.value for run in counted.new_in(index, cases[index]))]
-        name, its_date = next((name, own) for name, own, members in history.dated
-                              if any(member is earlier for member in members))
+        name, its_date = next(
+            (name, own) for name, own, members in history.dated if any(member is earlier for member in members)
+        )
         if not fresh and date > its_date and counted.has_all(addition):
             return *known_runs.add_no_result(history, label, date, known_runs.known_text([name])), said
         if not fresh:
@@ -197,8 +222,9 @@ def add(history: History, label: str, measurements: list[Measurement], notes: li
     return addition, True, said
 
 
-def add_job(history: History, label: str, measurements: list[Measurement], notes: list[Note], date: str,
-            failed: bool) -> tuple[Addition, bool, list[str]]:
+def add_job(
+    history: History, label: str, measurements: list[Measurement], notes: list[Note], date: str, failed: bool
+) -> tuple[Addition, bool, list[str]]:
     """Like add(), but also records whether the job failed. A failed job need not have measurements."""
     failure = known_runs.failure_note(known_runs.FAILED)
     if failed and not measurements:
@@ -214,15 +240,21 @@ def add_job(history: History, label: str, measurements: list[Measurement], notes
 
 def merge(history: History, other: History) -> int:
     """Copies the additions of `other`, except duplicates and those removed or corrected here. Returns their number."""
-    known = {*history.removed, *map(history.fingerprint, history.additions),
-             *(addition.origin for addition in history.additions if addition.origin)}
+    known = {
+        *history.removed,
+        *map(history.fingerprint, history.additions),
+        *(addition.origin for addition in history.additions if addition.origin),
+    }
     count = 0
     for addition in other.additions:
         if known.isdisjoint({other.fingerprint(addition), addition.origin}):
             present = _present(history, (other.series[index] for index in addition.values))
             moves = dict(zip(addition.values, corrections.index_of(history, present), strict=True))
-            own = structs.replace(addition, values={moves[index]: value for index, value in addition.values.items()},
-                                  details={moves[index]: details for index, details in addition.details.items()})
+            own = structs.replace(
+                addition,
+                values={moves[index]: value for index, value in addition.values.items()},
+                details={moves[index]: details for index, details in addition.details.items()},
+            )
             if (fingerprint := history.fingerprint(own)) not in known:
                 known.add(fingerprint)
                 history.additions.append(own)

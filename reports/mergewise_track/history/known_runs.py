@@ -39,14 +39,17 @@ class Counted:
 
     def has_all(self, addition: Addition) -> bool:
         """Whether every case comes from runs with an id, and none brings a new value."""
-        points = ((index, value, addition.details.get(index, NO_DETAILS).runs)
-                  for index, value in addition.values.items())
+        points = (
+            (index, value, addition.details.get(index, NO_DETAILS).runs) for index, value in addition.values.items()
+        )
         return all(bool(runs) if isinstance(value, str) else self.has(index, runs) for index, value, runs in points)
 
 
 def known_text(labels: Iterable[str]) -> str:
-    return (f"it holds only runs that were added as {listed(list(dict.fromkeys(labels)), 3)}, so give each night a new "
-            "directory")
+    return (
+        f"it holds only runs that were added as {listed(list(dict.fromkeys(labels)), 3)}, so give each night a new "
+        "directory"
+    )
 
 
 def without_result(history: History) -> dict[str, str]:
@@ -74,8 +77,12 @@ def with_result(history: History) -> list[str]:
 
 def failed(history: History) -> set[str]:
     """Returns the entries whose last job with values was cut short, and reported as failed."""
-    return {name for name, additions in history.entries.items() if additions[-1].failed
-            and next((addition.was_cut_short for addition in reversed(additions) if addition.values), False)}
+    return {
+        name
+        for name, additions in history.entries.items()
+        if additions[-1].failed
+        and next((addition.was_cut_short for addition in reversed(additions) if addition.values), False)
+    }
 
 
 def failure_note(why: str) -> Note:

@@ -46,15 +46,20 @@ class Line:
         sides = [sorted({*side[:_SOFTWARE_WINDOW], *side[-_SOFTWARE_WINDOW:]}) for side in (old, new)]
         levels = [median(self.values[at] for at in side) for side in sides]
         # An entry that lies between the levels may have been put on the wrong side of the step.
-        clear = [[at for at in side if 2 * abs(self.values[at] - own) <= abs(self.values[at] - other)] or side
-                 for side, own, other in zip(sides, levels, reversed(levels), strict=True)]
+        clear = [
+            [at for at in side if 2 * abs(self.values[at] - own) <= abs(self.values[at] - other)] or side
+            for side, own, other in zip(sides, levels, reversed(levels), strict=True)
+        ]
         before, after = ([self.software[self.entries[at]] for at in side] for side in clear)
         return software_changes(before, after, in_order=True)
 
     def hosts_and_values(self) -> slow_nodes.Points:
-        recent = zip(self.entries[-slow_nodes.WINDOW:], self.values[-slow_nodes.WINDOW:], strict=True)
-        return {entry: (direction(self.series.unit) * math.log(value), host_set(hosts)) for entry, value in recent
-                if (hosts := self.software[entry].get("hosts") or self.software[entry].get("host"))}
+        recent = zip(self.entries[-slow_nodes.WINDOW :], self.values[-slow_nodes.WINDOW :], strict=True)
+        return {
+            entry: (direction(self.series.unit) * math.log(value), host_set(hosts))
+            for entry, value in recent
+            if (hosts := self.software[entry].get("hosts") or self.software[entry].get("host"))
+        }
 
     def without_bad_nodes(self) -> "Line":
         """Leaves out the entries of slow nodes, which would hide other changes, if the rest can be judged."""
@@ -69,19 +74,22 @@ class Line:
 
         A new fit to a ratio counts only with `by_fits`.
         """
-        if any(details.modeled or details.ratio_batch or max(details.planner, details.work) > 1
-               for details in self.details.values()) or any(
-                {"clock", release_changes.HOROVOD_RULE} & self.software[entry].keys() for entry in self.entries):
+        if any(
+            details.modeled or details.ratio_batch or max(details.planner, details.work) > 1
+            for details in self.details.values()
+        ) or any({"clock", release_changes.HOROVOD_RULE} & self.software[entry].keys() for entry in self.entries):
             runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]
             for at in reversed(range(1, len(runs))):
-                if change := (release_changes.change_between(*runs[at - 1], *runs[at])
-                              or (by_fits and release_changes.ratio_change(runs[at - 1][0], runs[-1][0]))):
+                if change := (
+                    release_changes.change_between(*runs[at - 1], *runs[at])
+                    or (by_fits and release_changes.ratio_change(runs[at - 1][0], runs[-1][0]))
+                ):
                     return replace(self, entries=self.entries[at:], values=self.values[at:]), change
         return self, None
 
     def window(self, begin: int, end: int) -> list[Details]:
         """Returns the details of the values from index `begin` up to `end`, or of the last few if they are many."""
-        return [self.details.get(entry, NO_DETAILS) for entry in self.entries[max(begin, end - WINDOW):end]]
+        return [self.details.get(entry, NO_DETAILS) for entry in self.entries[max(begin, end - WINDOW) : end]]
 
     def at(self, baseline: int) -> int:
         """Returns the index of the last value up to the baseline entry, or 0 if the series began later."""
@@ -95,11 +103,13 @@ class Line:
         times = {entry: time for entry in self.entries if (time := self.details.get(entry, NO_DETAILS).link_ns)}
         if len(times) < changepoints.MIN_ENTRIES or {self.entries[self.at(baseline)], self.entries[-1]} - times.keys():
             return None
-        return Line(self.series, fitted_jobs.LINK_PREFIX + self.name, list(times), list(times.values()),
-                    software=self.software)
+        return Line(
+            self.series, fitted_jobs.LINK_PREFIX + self.name, list(times), list(times.values()), software=self.software
+        )
 
-    def _with_baseline(self, times: dict[int, float], baseline: int, least: int = changepoints.MIN_ENTRIES,
-                       spared: int = 0) -> tuple[dict[int, float], int]:
+    def _with_baseline(
+        self, times: dict[int, float], baseline: int, least: int = changepoints.MIN_ENTRIES, spared: int = 0
+    ) -> tuple[dict[int, float], int]:
         """Returns the values of another figure and its baseline's entry, or no values if they are fewer than `least`.
 
         If the baseline's entry lacks the figure, the first one after it takes its place, as it does for the steps of a
@@ -107,7 +117,7 @@ class Line:
         """
         if (accepted := self.entries[self.at(baseline)]) > baseline or accepted not in times:
             times = {entry: time for entry, time in times.items() if entry > baseline}
-            accepted = max(list(times)[:spared + 1], default=0)
+            accepted = max(list(times)[: spared + 1], default=0)
         return times if self.entries[-1] in times and len(times) >= least else {}, accepted
 
     def of_relative_steps(self, baseline: int) -> "Line | None":
@@ -118,40 +128,84 @@ class Line:
         lines = []
         for name in fitted_jobs.by_preference(self.details.get(self.entries[-1], NO_DETAILS).relative):
             steps, accepted = self._with_baseline(
-                {entry: step for entry in self.entries
-                 if (step := self.details.get(entry, NO_DETAILS).relative.get(name))}, baseline)
+                {
+                    entry: step
+                    for entry in self.entries
+                    if (step := self.details.get(entry, NO_DETAILS).relative.get(name))
+                },
+                baseline,
+            )
             if steps:
-                lines.append(Line(structs.replace(self.series, unit=""), fitted_jobs.RELATIVE_PREFIX + name,
-                                  list(steps), list(steps.values()), software=self.software, own_baseline=accepted))
+                lines.append(
+                    Line(
+                        structs.replace(self.series, unit=""),
+                        fitted_jobs.RELATIVE_PREFIX + name,
+                        list(steps),
+                        list(steps.values()),
+                        software=self.software,
+                        own_baseline=accepted,
+                    )
+                )
         return min(lines, key=lambda line: line.own_baseline or 0, default=None)
 
     def of_part(self, baseline: int, part: step_parts.Part) -> "Line | None":
         """Returns the values of one part of the steps, if enough entries have them."""
         values, accepted = self._with_baseline(
-            {entry: value for entry, step in zip(self.entries, self.values, strict=True)
-             if (value := part.value(self.details.get(entry, NO_DETAILS), step))}, baseline)
+            {
+                entry: value
+                for entry, step in zip(self.entries, self.values, strict=True)
+                if (value := part.value(self.details.get(entry, NO_DETAILS), step))
+            },
+            baseline,
+        )
         if not values:
             return None
-        return Line(structs.replace(self.series, unit=part.test.unit), part.test.name, list(values),
-                    list(values.values()), software=self.software, own_baseline=accepted)
+        return Line(
+            structs.replace(self.series, unit=part.test.unit),
+            part.test.name,
+            list(values),
+            list(values.values()),
+            software=self.software,
+            own_baseline=accepted,
+        )
 
-    def of_collectives(self, baseline: int, figure: collectives.Figure,
-                       least: int = changepoints.MIN_ENTRIES) -> "Line | None":
+    def of_collectives(
+        self, baseline: int, figure: collectives.Figure, least: int = changepoints.MIN_ENTRIES
+    ) -> "Line | None":
         """Returns the durations of the collectives in the entries that have the newest one's plan, if enough do."""
         all_details = [self.details.get(entry, NO_DETAILS) for entry in self.entries]
-        plan = max(figure(all_details[-1]), key=lambda own: len(collectives.durations(all_details, own, figure)),
-                   default="")
+        plan = max(
+            figure(all_details[-1]), key=lambda own: len(collectives.durations(all_details, own, figure)), default=""
+        )
         # They are timed so briefly that a single first entry is often an outlier.
-        times, accepted = self._with_baseline({entry: time for entry, own in zip(self.entries, all_details, strict=True)
-                                               if (time := figure(own).get(plan))}, baseline, least, spared=1)
+        times, accepted = self._with_baseline(
+            {
+                entry: time
+                for entry, own in zip(self.entries, all_details, strict=True)
+                if (time := figure(own).get(plan))
+            },
+            baseline,
+            least,
+            spared=1,
+        )
         if not times:
             return None
         # The other details describe the step.
-        causes_of_change = {entry: Details(own.plans, own.layers, own.costs, own.pinned, buckets=own.buckets)
-                            for entry, own in self.details.items() if entry in times}
-        return Line(structs.replace(self.series, name=collectives.PREFIX + self.series.name),
-                    collectives.PREFIX + self.name, list(times), list(times.values()), details=causes_of_change,
-                    software=self.software, own_baseline=accepted, step=self.series)
+        causes_of_change = {
+            entry: Details(own.plans, own.layers, own.costs, own.pinned, buckets=own.buckets)
+            for entry, own in self.details.items()
+            if entry in times
+        }
+        return Line(
+            structs.replace(self.series, name=collectives.PREFIX + self.series.name),
+            collectives.PREFIX + self.name,
+            list(times),
+            list(times.values()),
+            details=causes_of_change,
+            software=self.software,
+            own_baseline=accepted,
+            step=self.series,
+        )
 
 
 def lines_of(history: History) -> list[Line]:

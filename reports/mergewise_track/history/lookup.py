@@ -80,8 +80,7 @@ def has_words(text: str, name: str, label: set[str]) -> bool:
 
 
 def cases(history: History, text: str, several: bool) -> list[str]:
-    """Finds cases by name, or else by words of the name. Words may match more than one case only if `several` is set.
-    """
+    """Finds cases by name, or else by words of the name. Words may match more than one case only if `several` is set."""
     if found := family(history, text):
         return found
     found = [name for name, label in label_words(history).items() if text.strip() and has_words(text, name, label)]
@@ -114,5 +113,6 @@ def date(text: str) -> str:
         time = datetime.fromisoformat(plain)
         return timestamp(time if time.tzinfo else time.replace(tzinfo=timezone.utc))
     except (ValueError, OverflowError):
-        raise argparse.ArgumentTypeError(f"'{printable(text)}' is not a date, expected one such as 2026-03-01 or "
-                                         "2026-03-01T14:30:00+01:00") from None
+        raise argparse.ArgumentTypeError(
+            f"'{printable(text)}' is not a date, expected one such as 2026-03-01 or 2026-03-01T14:30:00+01:00"
+        ) from None

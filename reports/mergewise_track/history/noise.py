@@ -52,7 +52,7 @@ def period_begins(series: Array) -> list[int]:
     begins = _sudden_changes(series)
     # On shared machines mostly the share of disturbed entries changes, which the variance shows sooner.
     for count, ratio in _RATIOS.items():
-        older = series[begins[-1]:-count][-3 * count:]
+        older = series[begins[-1] : -count][-3 * count :]
         if len(older) >= count:
             low, high = sorted(variance_of(part)[0] + _NEGLIGIBLE**2 for part in (older, series[-count:]))
             if high > ratio * low:
@@ -67,5 +67,5 @@ def spreads_of(series: Array, begins: list[int], present: float) -> Array:
         spreads[begin:end] = max(math.sqrt(variance_of(series[begin:end])[0]), _NEGLIGIBLE)
     # Where a period ends is known only roughly, and a noisy entry among quiet ones would pass for a level.
     for begin in begins[1:]:
-        spreads[begin - 3:begin + 3] = max(spreads[begin - 1], spreads[begin])
+        spreads[begin - 3 : begin + 3] = max(spreads[begin - 1], spreads[begin])
     return spreads

@@ -27,8 +27,13 @@ def no_baseline(file: Path, history: History) -> str:
 
 def _notes(additions: list[Addition]) -> list[Note]:
     """Returns the notes of an entry. A job whose runs all died is ignored if a later job has the same label."""
-    return [note for addition in additions if addition.values or addition is additions[-1]
-            for note in addition.left_out if note.kind != NO_RESULT]
+    return [
+        note
+        for addition in additions
+        if addition.values or addition is additions[-1]
+        for note in addition.left_out
+        if note.kind != NO_RESULT
+    ]
 
 
 def _repetition(history: History, lines: list[Line]) -> tuple[str, str]:
@@ -48,8 +53,10 @@ def _repetition(history: History, lines: list[Line]) -> tuple[str, str]:
     for line in lines:
         values = dict(zip(line.entries, line.values, strict=True))
         if {at - 1, at, len(labels) - 1} <= values.keys():
-            slowdown = min(direction(line.series.unit) * math.log(values[at] / values[other])
-                           for other in (at - 1, len(labels) - 1))
+            slowdown = min(
+                direction(line.series.unit) * math.log(values[at] / values[other])
+                for other in (at - 1, len(labels) - 1)
+            )
             if slowdown >= FAR_SLOWER:
                 return f"In {name}, {line.name} is {math.exp(slowdown):.1f} times as slow as before.", remark
     return "", remark

@@ -67,11 +67,16 @@ def _changes(line: Line) -> list[Change]:
         old, new = median(line.values[begin:at]), median(line.values[at:end])
         cause = causes.cause_of(line.window(begin, at), line.window(at, end), new - old, software)
         slower = direction(line.series.unit) * (new - old) > 0
-        size = (f"{'slower' if slower else 'faster'}, {value_text(old, line.series.unit)} -> "
-                f"{value_text(new, line.series.unit)} ({100 * (new / old - 1):+.1f} %)")
+        size = (
+            f"{'slower' if slower else 'faster'}, {value_text(old, line.series.unit)} -> "
+            f"{value_text(new, line.series.unit)} ({100 * (new / old - 1):+.1f} %)"
+        )
         # The changes of a drift are spread over many entries, so only its beginning is known.
-        found.append(Change(line.entries[at], size, cause.sentences) if line.entries[at] != line.drift
-                     else Change(line.entries[at], "a slow drift began near here", []))
+        found.append(
+            Change(line.entries[at], size, cause.sentences)
+            if line.entries[at] != line.drift
+            else Change(line.entries[at], "a slow drift began near here", [])
+        )
     return found
 
 
@@ -114,35 +119,77 @@ def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baselin
     room = math.exp(min(0.3, max(line.margin, median(margins or [0]))) + 0.01)
     scale = Scale(min(*line.values, *band) / room, max(*line.values, *band) * room)
     heights = scale.heights(line.values)
-    latest = [[entries[entry].date[:10], value_text(value, line.series.unit), entries[entry].label]
-              for entry, value in zip(line.entries[:-_LATEST - 1:-1], reversed(line.values), strict=False)]
-    return Chart(" ".join(f"{x},{y}" for x, y in zip(line.entries, heights, strict=True)), _paths(line, scale, heights),
-                 scale.heights(band), scale.ticks(printable(line.series.unit)), _value_texts(line, len(entries)),
-                 machine_text(dict(line.series.machine)), baseline, _changes(line),
-                 terminal.unwrapped_table(latest))
+    latest = [
+        [entries[entry].date[:10], value_text(value, line.series.unit), entries[entry].label]
+        for entry, value in zip(line.entries[: -_LATEST - 1 : -1], reversed(line.values), strict=False)
+    ]
+    return Chart(
+        " ".join(f"{x},{y}" for x, y in zip(line.entries, heights, strict=True)),
+        _paths(line, scale, heights),
+        scale.heights(band),
+        scale.ticks(printable(line.series.unit)),
+        _value_texts(line, len(entries)),
+        machine_text(dict(line.series.machine)),
+        baseline,
+        _changes(line),
+        terminal.unwrapped_table(latest),
+    )
 
 
 def _entries(history: History, software: list[Fields], repository: str) -> list[Entry]:
     dated = history.dated
     addresses = links.links_of([additions[0].label for _, _, additions in dated], repository)
-    return [Entry(label, date[:16].replace("T", " "), link,
-                  (own.get("hosts") or own.get("host", "")) * any(addition.values for addition in additions),
-                  [change.short for change in entry_changes(previous, own)])
-            for (label, date, additions), link, previous, own
-            in zip(dated, addresses, software[:1] + software, software, strict=False)]
+    return [
+        Entry(
+            label,
+            date[:16].replace("T", " "),
+            link,
+            (own.get("hosts") or own.get("host", "")) * any(addition.values for addition in additions),
+            [change.short for change in entry_changes(previous, own)],
+        )
+        for (label, date, additions), link, previous, own in zip(
+            dated, addresses, software[:1] + software, software, strict=False
+        )
+    ]
 
 
 def build(history: History, lines: list[Line], repository: str, comparison: Comparison) -> str:
     """`repository` is the address of a commit as links.repository() returns it, or ""."""
     by_name, judged = {line.name: line for line in lines if line.values}, {row.name for row in comparison.rows}
-    rows = comparison.rows + [Row(line.name, "", "not in the newest entry", unit=line.series.unit)
-                              for line in lines if line.name not in judged]
+    rows = comparison.rows + [
+        Row(line.name, "", "not in the newest entry", unit=line.series.unit)
+        for line in lines
+        if line.name not in judged
+    ]
     software = software_of(history)
     entries = _entries(history, software, repository)
     places = {entry.label: place for place, entry in enumerate(entries)}
-    charts = [(row, _chart(row, line, comparison.threshold or 0, entries,
-                           places.get(history.baseline_of(line.series.name) or "")
-                           if line.own_baseline is None else line.own_baseline)
-               if (line := by_name.get(row.name)) else None) for row in rows]
-    return str(render("history.html.j2", comparison=comparison, context=texts.context(comparison), cells=texts.cells,
-                      percent_change=texts.change, rows=charts, entries=entries, repository=repository))
+    charts = [
+        (
+            row,
+            _chart(
+                row,
+                line,
+                comparison.threshold or 0,
+                entries,
+                places.get(history.baseline_of(line.series.name) or "")
+                if line.own_baseline is None
+                else line.own_baseline,
+            )
+            if (line := by_name.get(row.name))
+            else None,
+        )
+        for row in rows
+    ]
+    return str(
+        render(
+            "history.html.j2",
+            comparison=comparison,
+            context=texts.context(comparison),
+            cells=texts.cells,
+            percent_change=texts.change,
+            rows=charts,
+            entries=entries,
+            repository=repository,
+        )
+    )

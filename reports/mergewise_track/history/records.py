@@ -60,8 +60,11 @@ class Addition(Struct, omit_defaults=True):
 
     @property
     def was_cut_short(self) -> bool:
-        return self.failed or any(older_records.problem_kind(value) in ("failed", "partial")
-                                  for value in self.values.values() if isinstance(value, str))
+        return self.failed or any(
+            older_records.problem_kind(value) in ("failed", "partial")
+            for value in self.values.values()
+            if isinstance(value, str)
+        )
 
     @property
     def identity(self) -> list[str]:
@@ -94,10 +97,15 @@ class History(Struct, omit_defaults=True, tag_field="schema", tag="mergewise/his
     def make_printable(self) -> None:
         """Escapes control characters in an imported history, which is untrusted input."""
         for addition in self.additions:
-            addition.label, addition.added, addition.date = map(printable, (addition.label, addition.added,
-                                                                            addition.date))
-            addition.left_out = [Note(note.side, note.kind, printable(note.launch), tuple(map(printable, note.hosts)),
-                                      printable(note.why)) for note in addition.left_out]
+            addition.label, addition.added, addition.date = map(
+                printable, (addition.label, addition.added, addition.date)
+            )
+            addition.left_out = [
+                Note(
+                    note.side, note.kind, printable(note.launch), tuple(map(printable, note.hosts)), printable(note.why)
+                )
+                for note in addition.left_out
+            ]
         for baseline in self.anchors:
             baseline.label = printable(baseline.label)
 

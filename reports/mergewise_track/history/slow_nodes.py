@@ -32,13 +32,15 @@ class SlowNode:
     chance: float
 
     def __str__(self) -> str:
-        return (f"the last {len(self.entries)} entries with {listed(self.names, 4, ' and ')} are "
-                f"{100 * math.expm1(self.loss):.0f} % slower than those on other hosts")
+        return (
+            f"the last {len(self.entries)} entries with {listed(self.names, 4, ' and ')} are "
+            f"{100 * math.expm1(self.loss):.0f} % slower than those on other hosts"
+        )
 
 
 def _test(points: Points, name: str, own: list[int], others: list[int], least: float) -> SlowNode | None:
     """Tests whether the entries `own` are slow, while the `others` around them are not."""
-    others = others[max(0, bisect_left(others, own[0]) - _LEAD):]
+    others = others[max(0, bisect_left(others, own[0]) - _LEAD) :]
     # Without a later entry on other hosts, the whole cluster may have become slower.
     if len(others) < MIN_SLOW_ENTRIES or others[-1] < own[0]:
         return None
@@ -49,7 +51,7 @@ def _test(points: Points, name: str, own: list[int], others: list[int], least: f
     if loss < least or min(slow) <= limit:
         return None
     noise = _DEVIATIONS_PER_MAD * median(abs(value - usual) for value in rest)
-    meanwhile = rest[bisect_left(others, own[0]):bisect_left(others, own[-1]) + 1]
+    meanwhile = rest[bisect_left(others, own[0]) : bisect_left(others, own[-1]) + 1]
     if loss < _MIN_DEVIATIONS * noise or 3 * sum(value > limit for value in meanwhile) > len(meanwhile):
         return None
     # This is Fisher's exact test: all entries of the node were drawn from the slow ones.
@@ -70,8 +72,11 @@ def _likeliest(points: Points, least: float) -> SlowNode | None:
         # A node may have been healthy at first, so each run of its latest entries is tried.
         latest = next((count for count, entry in enumerate(reversed(own)) if points[entry][0] < floor), len(own))
         others = sorted(points.keys() - own) if latest >= MIN_SLOW_ENTRIES else []
-        found += [node for count in range(MIN_SLOW_ENTRIES, latest + 1)
-                  if (node := _test(points, host, own[-count:], others, least))]
+        found += [
+            node
+            for count in range(MIN_SLOW_ENTRIES, latest + 1)
+            if (node := _test(points, host, own[-count:], others, least))
+        ]
     if not found:
         return None
     best = min(found, key=lambda node: node.chance)

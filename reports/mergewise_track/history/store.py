@@ -27,25 +27,29 @@ _APPLICATION_ID = int.from_bytes(b"MWhi", "big")
 WAIT_S = 120.0
 Outcome = TypeVar("Outcome")
 # Step N takes a file from version N to N + 1. A step that was released is never changed.
-MIGRATIONS = [[
-    f"PRAGMA application_id = {_APPLICATION_ID}",
-    "CREATE TABLE series (id INTEGER PRIMARY KEY, name TEXT NOT NULL, unit TEXT NOT NULL, machine TEXT NOT NULL, "
-    "UNIQUE (name, unit, machine))",
-    "CREATE TABLE additions (id INTEGER PRIMARY KEY, label TEXT NOT NULL, added TEXT NOT NULL, "
-    "software TEXT NOT NULL, digest TEXT NOT NULL UNIQUE)",
-    "CREATE TABLE points (addition INTEGER REFERENCES additions, series INTEGER REFERENCES series, "
-    "value REAL CHECK (value > 0), problem TEXT, PRIMARY KEY (addition, series)) WITHOUT ROWID",
-    "CREATE TABLE anchors (id INTEGER PRIMARY KEY, label TEXT NOT NULL, moved TEXT NOT NULL)",
-], [
-    "ALTER TABLE additions ADD COLUMN place INTEGER NOT NULL DEFAULT 0",
-    "ALTER TABLE additions ADD COLUMN date TEXT NOT NULL DEFAULT ''",
-    "ALTER TABLE additions ADD COLUMN naming INTEGER NOT NULL DEFAULT 1",
-    "ALTER TABLE additions ADD COLUMN origin TEXT NOT NULL DEFAULT ''",
-    "ALTER TABLE additions ADD COLUMN left_out TEXT NOT NULL DEFAULT '[]'",
-    "CREATE TABLE corrections (name TEXT PRIMARY KEY, value TEXT NOT NULL)",
-], [
-    "ALTER TABLE points ADD COLUMN details TEXT",
-]]
+MIGRATIONS = [
+    [
+        f"PRAGMA application_id = {_APPLICATION_ID}",
+        "CREATE TABLE series (id INTEGER PRIMARY KEY, name TEXT NOT NULL, unit TEXT NOT NULL, machine TEXT NOT NULL, "
+        "UNIQUE (name, unit, machine))",
+        "CREATE TABLE additions (id INTEGER PRIMARY KEY, label TEXT NOT NULL, added TEXT NOT NULL, "
+        "software TEXT NOT NULL, digest TEXT NOT NULL UNIQUE)",
+        "CREATE TABLE points (addition INTEGER REFERENCES additions, series INTEGER REFERENCES series, "
+        "value REAL CHECK (value > 0), problem TEXT, PRIMARY KEY (addition, series)) WITHOUT ROWID",
+        "CREATE TABLE anchors (id INTEGER PRIMARY KEY, label TEXT NOT NULL, moved TEXT NOT NULL)",
+    ],
+    [
+        "ALTER TABLE additions ADD COLUMN place INTEGER NOT NULL DEFAULT 0",
+        "ALTER TABLE additions ADD COLUMN date TEXT NOT NULL DEFAULT ''",
+        "ALTER TABLE additions ADD COLUMN naming INTEGER NOT NULL DEFAULT 1",
+        "ALTER TABLE additions ADD COLUMN origin TEXT NOT NULL DEFAULT ''",
+        "ALTER TABLE additions ADD COLUMN left_out TEXT NOT NULL DEFAULT '[]'",
+        "CREATE TABLE corrections (name TEXT PRIMARY KEY, value TEXT NOT NULL)",
+    ],
+    [
+        "ALTER TABLE points ADD COLUMN details TEXT",
+    ],
+]
 
 
 def _migrate(db: sqlite3.Connection, file: Path) -> None:
@@ -76,14 +80,18 @@ def _connected(file: Path) -> Iterator[sqlite3.Connection]:
             yield db
     except sqlite3.Error as error:
         if _lacks_locks(file):
-            raise BadInput(f"{file} is on a file system without locks, which a history needs: choose a --db on another "
-                           "one, or mount it with locks (on Lustre, -o flock)") from None
+            raise BadInput(
+                f"{file} is on a file system without locks, which a history needs: choose a --db on another "
+                "one, or mount it with locks (on Lustre, -o flock)"
+            ) from None
         if "locked" in str(error):
             raise NotMeasured(f"another job has locked {file} for {WAIT_S:g} s: try again when it has ended") from None
         # An exceeded quota or file size limit is an I/O error to SQLite.
         if any(cause in str(error) for cause in ("disk is full", "disk I/O error", "readonly", "unable to open")):
-            raise BadInput(f"{file} cannot be used as a history now ({error}), and is unchanged: check the free space, "
-                           "the quota and the permissions there, or choose another --db") from None
+            raise BadInput(
+                f"{file} cannot be used as a history now ({error}), and is unchanged: check the free space, "
+                "the quota and the permissions there, or choose another --db"
+            ) from None
         raise BadInput(f"{file} cannot be used as a history ({error}): restore it, or choose another --db") from None
 
 
@@ -120,9 +128,11 @@ def load(db: sqlite3.Connection) -> History:
 
 
 def _with_runs(db: sqlite3.Connection, runs: set[str]) -> set[int]:
-    query = ("SELECT DISTINCT addition FROM points, json_each(details, '$.runs') AS run "
-             "WHERE run.key IN (SELECT value FROM json_each(?))")
-    return {key for key, in db.execute(query, [json.dumps(list(runs))])} if runs else set()
+    query = (
+        "SELECT DISTINCT addition FROM points, json_each(details, '$.runs') AS run "
+        "WHERE run.key IN (SELECT value FROM json_each(?))"
+    )
+    return {key for (key,) in db.execute(query, [json.dumps(list(runs))])} if runs else set()
 
 
 def _load(db: sqlite3.Connection, wanted: set[int] | None) -> tuple[History, dict[int, str]]:
@@ -130,14 +140,20 @@ def _load(db: sqlite3.Connection, wanted: set[int] | None) -> tuple[History, dic
 
     Also returns the stored digest of each of those others, by its id().
     """
-    series = {key: Series(name, unit, tuple(json.loads(machine).items()))
-              for key, name, unit, machine in db.execute("SELECT id, name, unit, machine FROM series ORDER BY id")}
+    series = {
+        key: Series(name, unit, tuple(json.loads(machine).items()))
+        for key, name, unit, machine in db.execute("SELECT id, name, unit, machine FROM series ORDER BY id")
+    }
     index = {key: place for place, key in enumerate(series)}
-    rows = db.execute("SELECT id, label, added, software, date, naming, origin, left_out FROM additions "
-                      "ORDER BY added, place, id")
-    additions = {key: Addition(label, added, json.loads(software), {}, date, naming, origin,
-                               msgspec.json.decode(left_out, type=list[Note]))
-                 for key, label, added, software, date, naming, origin, left_out in rows}
+    rows = db.execute(
+        "SELECT id, label, added, software, date, naming, origin, left_out FROM additions ORDER BY added, place, id"
+    )
+    additions = {
+        key: Addition(
+            label, added, json.loads(software), {}, date, naming, origin, msgspec.json.decode(left_out, type=list[Note])
+        )
+        for key, label, added, software, date, naming, origin, left_out in rows
+    }
     decode = msgspec.json.Decoder(Details).decode
     outlines: dict[tuple[object, ...], dict[int, float | str]] = {}  # Most nights have the same series.
     unread = {}
@@ -195,16 +211,31 @@ def save(db: sqlite3.Connection, history: History, unread: Mapping[int, str] | N
             continue
         digests.add(digest)
         if (key := stale.pop(digest, None)) is None:
-            key = db.execute("INSERT INTO additions (label, added, software, digest) VALUES (?, '', '', ?)",
-                             (addition.label, digest)).lastrowid
+            key = db.execute(
+                "INSERT INTO additions (label, added, software, digest) VALUES (?, '', '', ?)", (addition.label, digest)
+            ).lastrowid
             details = {keys[index]: msgspec.json.encode(stored).decode() for index, stored in addition.details.items()}
-            db.executemany("INSERT INTO points (addition, series, value, problem, details) VALUES (?, ?, ?, ?, ?)",
-                           [(key, series, *((None, value) if isinstance(value, str) else (value, None)),
-                             details.get(series)) for series, value in values])
-        db.execute("UPDATE additions SET added = ?, software = ?, place = ?, date = ?, naming = ?, origin = ?, "
-                   "left_out = ? WHERE id = ?",
-                   (addition.added, json.dumps(addition.software), place, addition.date, addition.naming,
-                    addition.origin, msgspec.json.encode(addition.left_out).decode(), key))
+            db.executemany(
+                "INSERT INTO points (addition, series, value, problem, details) VALUES (?, ?, ?, ?, ?)",
+                [
+                    (key, series, *((None, value) if isinstance(value, str) else (value, None)), details.get(series))
+                    for series, value in values
+                ],
+            )
+        db.execute(
+            "UPDATE additions SET added = ?, software = ?, place = ?, date = ?, naming = ?, origin = ?, "
+            "left_out = ? WHERE id = ?",
+            (
+                addition.added,
+                json.dumps(addition.software),
+                place,
+                addition.date,
+                addition.naming,
+                addition.origin,
+                msgspec.json.encode(addition.left_out).decode(),
+                key,
+            ),
+        )
     for statement in ("DELETE FROM points WHERE addition = ?", "DELETE FROM additions WHERE id = ?"):
         db.executemany(statement, [(key,) for key in stale.values()])
     unused = set(db.execute("SELECT id FROM series")) - {(keys[at],) for at in used}
@@ -212,8 +243,10 @@ def save(db: sqlite3.Connection, history: History, unread: Mapping[int, str] | N
     db.execute("DELETE FROM anchors")
     for baseline in history.anchors:
         move_baseline(db, baseline)
-    db.executemany("INSERT OR REPLACE INTO corrections (name, value) VALUES (?, ?)",
-                   [(name, json.dumps(getattr(history, name))) for name in ("case_anchors", "renamed", "removed")])
+    db.executemany(
+        "INSERT OR REPLACE INTO corrections (name, value) VALUES (?, ?)",
+        [(name, json.dumps(getattr(history, name))) for name in ("case_anchors", "renamed", "removed")],
+    )
 
 
 @contextmanager
@@ -238,8 +271,12 @@ def add(file: Path, runs: set[str], edit: Callable[[History], Outcome]) -> tuple
         outcome = edit(history)
         db.execute("SAVEPOINT trial")
         keys = _series_keys(db, history)
-        digests = {_digest(identity, _points(addition, keys)) for addition in history.additions
-                   if id(addition) not in unread for identity in (addition.identity, [addition.label])}
+        digests = {
+            _digest(identity, _points(addition, keys))
+            for addition in history.additions
+            if id(addition) not in unread
+            for identity in (addition.identity, [addition.label])
+        }
         if any(addition.values is not values for addition, values in outlines) or digests & set(unread.values()):
             db.execute("ROLLBACK TO trial")
             history, unread = _load(db, None)

@@ -33,20 +33,33 @@ def dtype_field(dtype: str) -> Fields:
 
 def _fields(case: Case, config: Config, named: Mapping[str, object]) -> Fields:
     ratio, dtype = case.workload.requested_comm_ratio, case.workload.grad_dtype
-    return nonempty_fields({**named, "file": case.options.get("file"), "strategy": case.strategy,
-                  "workload": case.workload.name, "ranks": case.ranks,
-                  **({"comm_ratio": f"{ratio:g}"} if ratio else {"batch": case.workload.batch}),
-                  "ratio_of": "compressed" if case.workload.ratio_of else None,
-                  **dtype_field(config.grad_dtype if dtype == USUAL_DTYPE else dtype),
-                  "compressor": None if case.compressor == "none" else case.compressor, "sweep": case.sweep,
-                  "accelerator": case.accelerator, "cluster": case.cluster, "gbps": case.gbps and f"{case.gbps:g}"})
+    return nonempty_fields(
+        {
+            **named,
+            "file": case.options.get("file"),
+            "strategy": case.strategy,
+            "workload": case.workload.name,
+            "ranks": case.ranks,
+            **({"comm_ratio": f"{ratio:g}"} if ratio else {"batch": case.workload.batch}),
+            "ratio_of": "compressed" if case.workload.ratio_of else None,
+            **dtype_field(config.grad_dtype if dtype == USUAL_DTYPE else dtype),
+            "compressor": None if case.compressor == "none" else case.compressor,
+            "sweep": case.sweep,
+            "accelerator": case.accelerator,
+            "cluster": case.cluster,
+            "gbps": case.gbps and f"{case.gbps:g}",
+        }
+    )
 
 
 def _config_entries(case: Case, config: Config) -> list[dict[str, Any]]:
     """Returns the options of each entry that the config has for this case's strategy."""
     listed = config.strategies_by_compressor.get(case.compressor_id, config.strategies)
-    return [{} if isinstance(entry, str) else entry[case.strategy] for entry in listed
-            if (entry == case.strategy if isinstance(entry, str) else case.strategy in entry)]
+    return [
+        {} if isinstance(entry, str) else entry[case.strategy]
+        for entry in listed
+        if (entry == case.strategy if isinstance(entry, str) else case.strategy in entry)
+    ]
 
 
 def _recorded(named: Mapping[str, Any], case: Case) -> dict[str, Any]:
@@ -55,8 +68,9 @@ def _recorded(named: Mapping[str, Any], case: Case) -> dict[str, Any]:
 
 
 def _longest_fit(case: Case, config: Config) -> dict[str, Any]:
-    return max((named for named in _config_entries(case, config) if _recorded(named, case) == named), key=len,
-               default={})
+    return max(
+        (named for named in _config_entries(case, config) if _recorded(named, case) == named), key=len, default={}
+    )
 
 
 def _named_options(cases: Sequence[Case], config: Config) -> list[dict[str, Any]]:
@@ -74,7 +88,8 @@ def _named_options(cases: Sequence[Case], config: Config) -> list[dict[str, Any]
         entries = _config_entries(cases[indices[0]], config)
         in_order = len(indices) % len(entries) == 0 and all(
             entry.keys() & cases[index].options.keys() <= _recorded(entry, cases[index]).keys()
-            for index, entry in zip(indices, cycle(entries)))
+            for index, entry in zip(indices, cycle(entries))
+        )
         for index, entry in zip(indices, cycle(entries)):
             found[index] = _recorded(entry, cases[index]) if in_order else _longest_fit(cases[index], config)
     return found

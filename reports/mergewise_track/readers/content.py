@@ -73,7 +73,7 @@ class Content:
                         error.lineno += lines_before
                         raise
                     lines_before += text.count("\n", 0, found.start())
-                    text, end = text[found.start():] + more, 0
+                    text, end = text[found.start() :] + more, 0
                 else:
                     yield document
             lines_before += text.count("\n")

@@ -73,17 +73,35 @@ def _numbers(values: dict[str, float | None]) -> dict[str, float]:
 def _of_plan(fields: Fields, plan: Plan) -> DeterministicFields:
     # Round the release times of the messages to nanoseconds, like all other times here.
     sends = json.loads(json.dumps(plan.sends), parse_float=lambda text: round(float(text)))
-    numbers = _numbers({"number of messages": len(sends or plan.groups), "predicted time": plan.iteration_ns,
-                        "compute time": plan.compute_ns, "communication time": plan.comm_busy_ns,
-                        "exposed time": plan.exposed_ns, "optimal time": plan.optimal_iteration_ns,
-                        **(plan.chunking or {})})
-    return DeterministicFields(fields, ends=plan.groups, group_bytes=plan.group_bytes or [], tensors=plan.tensors,
-                 sending=_digest(sends) if sends else plan.collective, numbers=numbers)
+    numbers = _numbers(
+        {
+            "number of messages": len(sends or plan.groups),
+            "predicted time": plan.iteration_ns,
+            "compute time": plan.compute_ns,
+            "communication time": plan.comm_busy_ns,
+            "exposed time": plan.exposed_ns,
+            "optimal time": plan.optimal_iteration_ns,
+            **(plan.chunking or {}),
+        }
+    )
+    return DeterministicFields(
+        fields,
+        ends=plan.groups,
+        group_bytes=plan.group_bytes or [],
+        tensors=plan.tensors,
+        sending=_digest(sends) if sends else plan.collective,
+        numbers=numbers,
+    )
 
 
 def _as_plan_file(plan: result_types.Plan) -> Plan:
-    return Plan(list(plan.groups), group_bytes=[size or 0 for size in plan.group_bytes], collective=plan.collective,
-                sends=list(plan.sends), chunking=plan.chunking)
+    return Plan(
+        list(plan.groups),
+        group_bytes=[size or 0 for size in plan.group_bytes],
+        collective=plan.collective,
+        sends=list(plan.sends),
+        chunking=plan.chunking,
+    )
 
 
 def _model_of(case: result_types.Case, result: Result) -> int:
@@ -99,8 +117,10 @@ def _model_of(case: result_types.Case, result: Result) -> int:
 
 
 def _of_result(result: Result) -> list[DeterministicFields]:
-    names = {key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
-             for key, profile in result.profiles.items()}
+    names = {
+        key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
+        for key, profile in result.profiles.items()
+    }
     calibrated = {calibration.profile for calibration in result.calibrations}
     tables = {key for key, profile in result.profiles.items() if msgspec.convert(profile, Profile).has_table()}
     found = []
@@ -113,8 +133,9 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         facts.follows_nccl = case.options.get("completion") == "async" and "completion" not in fields
         facts.model = _model_of(case, result)
         sent = case.compression.planned_bytes if case.compression else None
-        facts.numbers |= _numbers({"predicted time": case.predicted_ns, "optimal time": case.optimal_ns,
-                                   "number of compressed bytes": sent})
+        facts.numbers |= _numbers(
+            {"predicted time": case.predicted_ns, "optimal time": case.optimal_ns, "number of compressed bytes": sent}
+        )
         if case.status in ("failed", "skipped") or not facts.numbers:
             problem = problems.of_status(case.status, case.reason)
             facts.problem, facts.problem_kind = problem.text, problem.kind
@@ -155,6 +176,7 @@ def read_side(side: Path, inputs: list[Path]) -> list[DeterministicFields]:
 
 def as_file(cases: list[DeterministicFields]) -> str:
     """Formats one case per line, which keeps git diffs readable. Tensor names are omitted: the other side has them."""
-    lines = (msgspec.json.encode(msgspec.structs.replace(case, tensors=[], earlier_fields={})).decode()
-             for case in cases)
+    lines = (
+        msgspec.json.encode(msgspec.structs.replace(case, tensors=[], earlier_fields={})).decode() for case in cases
+    )
     return f'{{"schema": "{FACTS}", "cases": [\n' + ",\n".join(lines) + "\n]}\n"

@@ -44,8 +44,10 @@ from mergewise_track.readers.content import Content, content_of
 from mergewise_track.readers.launches import FinishedRun
 from mergewise_track.readers.nccl_run import NcclRun
 
-MEASUREMENTS = ("a file of `mergewise run` or `calibrate`, the JSON of Google Benchmark, NVBench, "
-                "pytest-benchmark or hyperfine, or nccl-tests' output")
+MEASUREMENTS = (
+    "a file of `mergewise run` or `calibrate`, the JSON of Google Benchmark, NVBench, "
+    "pytest-benchmark or hyperfine, or nccl-tests' output"
+)
 # Matches a result that `mergewise` renamed with a timestamp when it wrote a newer one. Such a result is incomplete or
 # has another config.
 _OLDER = re.compile(r"(.+)-\d{8}T\d{6}Z(-\d)?\.json")
@@ -58,8 +60,10 @@ Item = TypeVar("Item")
 
 def _note(left_out: list[ExcludedRun]) -> None:
     older = Counter(str(Path(run.launch.file).parent) for run in left_out if run.kind == "older")
-    notes = [f"{directory}: runs that are older than the first launch are left out: {count}"
-             for directory, count in older.items()]
+    notes = [
+        f"{directory}: runs that are older than the first launch are left out: {count}"
+        for directory, count in older.items()
+    ]
     for note in notes + [f"left out {run}" for run in left_out if run.kind != "older"]:
         print(f"mergewise: note: {escape_ci_commands(printable(note))}", file=sys.stderr)
 
@@ -82,13 +86,20 @@ def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path
     seen = {side.resolve()}
     for directory, below, names in os.walk(side, followlinks=True):
         stale = _stale_runs(Path(directory), below, left_out) if "launches.json" in names else set()
-        below[:] = [name for name in below if not name.startswith(".") and name not in stale
-                    and Path(directory, name).resolve() not in seen]
+        below[:] = [
+            name
+            for name in below
+            if not name.startswith(".") and name not in stale and Path(directory, name).resolve() not in seen
+        ]
         seen.update(Path(directory, name).resolve() for name in below)
         current = set(names)
-        found += [Path(directory, name) for name in names if not name.startswith(".")
-                  and not (_ADVISED_PLAN.fullmatch(name) and "result.json" in current)
-                  and not ((older := _OLDER.fullmatch(name)) and f"{older[1]}.json" in current)]
+        found += [
+            Path(directory, name)
+            for name in names
+            if not name.startswith(".")
+            and not (_ADVISED_PLAN.fullmatch(name) and "result.json" in current)
+            and not ((older := _OLDER.fullmatch(name)) and f"{older[1]}.json" in current)
+        ]
     # A symlink such as latest.json is not an additional run.
     return list({file.resolve(): file for file in sorted(found) if file.is_file()}.values())
 
@@ -102,8 +113,13 @@ def _is_companion(file: Path) -> bool:
     )
 
 
-def read_all(side: Path, read: Callable[[Content, Path], list[Item] | None], expected: str,
-             inputs: list[Path], left_out: list[ExcludedRun] | None = None) -> list[Item]:
+def read_all(
+    side: Path,
+    read: Callable[[Content, Path], list[Item] | None],
+    expected: str,
+    inputs: list[Path],
+    left_out: list[ExcludedRun] | None = None,
+) -> list[Item]:
     """Applies `read` to every file of a side, and returns all items.
 
     `read` returns None for a file of another format, which is allowed in a directory. It raises ValueError for a
@@ -118,8 +134,10 @@ def read_all(side: Path, read: Callable[[Content, Path], list[Item] | None], exp
         except MemoryError:
             raise BadInput(f"{file}: its results do not fit into memory; split it, or allow more memory") from None
         except json.JSONDecodeError as error:
-            raise BadInput(f"{file}:{error.lineno}:{error.colno}: the JSON is cut off or damaged ({error.msg}); "
-                           "make the file again") from None
+            raise BadInput(
+                f"{file}:{error.lineno}:{error.colno}: the JSON is cut off or damaged ({error.msg}); "
+                "make the file again"
+            ) from None
         except (ValueError, OverflowError, msgspec.DecodeError, RecursionError) as error:
             raise BadInput(f"{file}: {error}") from None
         if found is None and file == side:
@@ -175,8 +193,9 @@ def _of_document(document: dict[str, object], file: Path) -> list[FinishedRun | 
 def _launch(run: Run, measurements: list[Measurement], mark: str, program: str = "") -> FinishedRun:
     host = measurements[0].software.get("host") if measurements else None
     launch = replace(run, hosts=(host,) if host else ())
-    return FinishedRun(launch, [replace(measurement, launch=launch) for measurement in measurements], mark,
-                       program=program)
+    return FinishedRun(
+        launch, [replace(measurement, launch=launch) for measurement in measurements], mark, program=program
+    )
 
 
 def _launches_in(content: Content, file: Path, side: Path) -> list[FinishedRun | ExcludedRun] | None:
@@ -200,8 +219,9 @@ def _launches_in(content: Content, file: Path, side: Path) -> list[FinishedRun |
 
 def _checked(measurement: Measurement) -> Measurement:
     if measurement.value is not None and not 0 <= measurement.value < 1e30:
-        raise ValueError(f"{name_of(measurement.fields)} is {measurement.value} {measurement.unit}, expected a "
-                         "measured value")
+        raise ValueError(
+            f"{name_of(measurement.fields)} is {measurement.value} {measurement.unit}, expected a measured value"
+        )
     is_timed = measurement.value is None or measurement.value >= 1e-30
     return measurement if is_timed else replace(measurement, value=None, problem=TOO_SHORT)
 
@@ -231,17 +251,25 @@ def _on_machine(measurement: Measurement, name: str | None) -> Measurement:
     return replace(measurement, machine=measurement.machine or machine, legacy=legacy)
 
 
-def read_side(side: Path | Sequence[Path], machine: str | None = None, inputs: list[Path] | None = None,
-              left_out: list[ExcludedRun] | None = None) -> list[Measurement]:
+def read_side(
+    side: Path | Sequence[Path],
+    machine: str | None = None,
+    inputs: list[Path] | None = None,
+    left_out: list[ExcludedRun] | None = None,
+) -> list[Measurement]:
     """Returns all measurements in the given files or directories. `machine` is used for files that name none.
 
     Runs without measurements are appended to `left_out`, and the result is empty if every run died. If `left_out` is
     None, a run that died raises BadInput.
     """
     omitted: list[ExcludedRun] = []
-    found = [run for path in ([side] if isinstance(side, Path) else side)
-             for run in read_all(path, partial(_checked_launches, path), MEASUREMENTS,
-                                 [] if inputs is None else inputs, omitted)]
+    found = [
+        run
+        for path in ([side] if isinstance(side, Path) else side)
+        for run in read_all(
+            path, partial(_checked_launches, path), MEASUREMENTS, [] if inputs is None else inputs, omitted
+        )
+    ]
     omitted += [run for run in found if isinstance(run, ExcludedRun)]
     measured = launches.without_duplicates([run for run in found if isinstance(run, FinishedRun)], omitted)
     launches.name_programs(measured)

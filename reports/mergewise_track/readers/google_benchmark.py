@@ -106,14 +106,16 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
     # The file lacks the CPU model, and the clock rate varies between runs, so the caches identify the CPU.
     caches = "/".join(str(cache.size >> 10) for cache in context.caches) or "unknown"
     machine = {"processor": f"{context.num_cpus} CPUs, caches of {caches} KiB"} if context.num_cpus else {}
-    software = nonempty_fields({"host": context.host_name, "Google Benchmark": context.library_version,
-                      "build": context.library_build_type})
+    software = nonempty_fields(
+        {"host": context.host_name, "Google Benchmark": context.library_version, "build": context.library_build_type}
+    )
     found = []
     for name, number, runs in _by_benchmark(document.benchmarks):
         for case in _of_benchmark(name, runs, machine, software):
             numbered = {"name": f"{name} ({number}){case.fields['name'].removeprefix(name)}"}
-            found.append(case if number == 1
-                         else replace(case, fields=numbered, legacy=LegacyKey(case.fields, machine)))
+            found.append(
+                case if number == 1 else replace(case, fields=numbered, legacy=LegacyKey(case.fields, machine))
+            )
     return found
 
 

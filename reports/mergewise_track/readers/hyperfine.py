@@ -62,10 +62,15 @@ def _commands(raw: dict[str, object]) -> list[Command]:
         return msgspec.convert(raw, Document).results
     if version != 2:
         raise ValueError(f"its schema version is {version}, expected the JSON of hyperfine 1 or 2")
-    return [Command(own.name or own.command, [run.time_wall_clock.value for run in own.measurements],
-                    exit_codes=[run.exit_code for run in own.measurements],
-                    parameters={key: given.value for key, given in own.parameters.items()})
-            for own in msgspec.convert(raw, DocumentV2).results]
+    return [
+        Command(
+            own.name or own.command,
+            [run.time_wall_clock.value for run in own.measurements],
+            exit_codes=[run.exit_code for run in own.measurements],
+            parameters={key: given.value for key, given in own.parameters.items()},
+        )
+        for own in msgspec.convert(raw, DocumentV2).results
+    ]
 
 
 def _measurement(name: str, command: Command) -> Measurement:
@@ -87,8 +92,10 @@ def _measurement(name: str, command: Command) -> Measurement:
 def _name(command: Command, with_all: bool = False) -> str:
     """Returns the command, followed by the parameters that do not appear in it, such as those only of `--prepare`."""
     return command.command + "".join(
-        f", {key}={value}" for key, value in sorted(command.parameters.items())
-        if with_all or not re.search(rf"(?<!\d){re.escape(str(value))}(?!\d)", command.command))
+        f", {key}={value}"
+        for key, value in sorted(command.parameters.items())
+        if with_all or not re.search(rf"(?<!\d){re.escape(str(value))}(?!\d)", command.command)
+    )
 
 
 def _numbered(names: list[str]) -> list[str]:
@@ -106,5 +113,7 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
     counts = Counter(map(_name, commands))
     names = _numbered([_name(command, with_all=counts[_name(command)] > 1) for command in commands])
     legacy_names = _numbered([command.command for command in commands])
-    return [replace(_measurement(name, command), legacy=None if legacy == name else LegacyKey({"name": legacy}, {}))
-            for command, name, legacy in zip(commands, names, legacy_names, strict=True)]
+    return [
+        replace(_measurement(name, command), legacy=None if legacy == name else LegacyKey({"name": legacy}, {}))
+        for command, name, legacy in zip(commands, names, legacy_names, strict=True)
+    ]

@@ -68,7 +68,13 @@ def name_programs(launches: list[FinishedRun]) -> None:
         for name in names:
             owners[name].add(labels[program])
     for one in named:
-        one.measurements = [measurement if len(owners[measurement.fields["name"]]) == 1 else
-                        replace(measurement, fields={"name": f"{measurement.fields['name']} ({labels[one.program]})"},
-                                legacy=measurement.legacy or LegacyKey(measurement.fields, measurement.machine))
-                        for measurement in one.measurements]
+        one.measurements = [
+            measurement
+            if len(owners[measurement.fields["name"]]) == 1
+            else replace(
+                measurement,
+                fields={"name": f"{measurement.fields['name']} ({labels[one.program]})"},
+                legacy=measurement.legacy or LegacyKey(measurement.fields, measurement.machine),
+            )
+            for measurement in one.measurements
+        ]

@@ -13,8 +13,16 @@ from mergewise_track.cases import ExcludedRun, Run
 from mergewise_track.readers.content import content_of
 
 # `mergewise rank` pools launches that differ in these facts. A comparison checks the machines itself.
-_MAY_DIFFER = (*CHOOSING_CASES, "config.activity", "config.iterations", "config.nvtx", "config.seed", "interfaces",
-               "repeats", "machine.")
+_MAY_DIFFER = (
+    *CHOOSING_CASES,
+    "config.activity",
+    "config.iterations",
+    "config.nvtx",
+    "config.seed",
+    "interfaces",
+    "repeats",
+    "machine.",
+)
 # A repetition's models have the fitted layer times, and it names only the commands that it ran.
 _OWN_IN_A_REPETITION = ("models", "commands", "scripts")
 
@@ -58,8 +66,11 @@ def _is_listed(pooled: _Header, number: int, launch: _Header) -> bool:
     """Whether the launch is still the one that was pooled. Older lists have only its medians to show that."""
     if launch.run_id and any(pooled.run_ids):
         return launch.run_id in pooled.run_ids
-    pairs = [(case.summary.median_ns, entry.medians_ns[number:number + 1])
-             for case, entry in zip(launch.cases, pooled.cases, strict=False) if case.summary]
+    pairs = [
+        (case.summary.median_ns, entry.medians_ns[number : number + 1])
+        for case, entry in zip(launch.cases, pooled.cases, strict=False)
+        if case.summary
+    ]
     return any(median in stored for median, stored in pairs)
 
 
@@ -68,14 +79,19 @@ def _differs(first: _Header, launch: _Header) -> bool:
     before, now = (facts_of(structs.asdict(own)) for own in (first, launch))
     allowed = _MAY_DIFFER + _OWN_IN_A_REPETITION * (before.get("repeats") != now.get("repeats"))
     return {case.strategy for case in first.cases} != {case.strategy for case in launch.cases} or any(
-        before.get(name) != now.get(name) for name in before | now
-        if not name.startswith(allowed) and (name.startswith(CONFIG) or (name in before and name in now)))
+        before.get(name) != now.get(name)
+        for name in before | now
+        if not name.startswith(allowed) and (name.startswith(CONFIG) or (name in before and name in now))
+    )
 
 
 def strangers(directory: Path, below: list[str]) -> list[ExcludedRun]:
     """Returns the subdirectories among `below` that another run left there, such as an earlier and longer one."""
-    launches = {name: _header_of(directory / name / "result.json") for name in sorted(below)
-                if re.fullmatch(r"launch-\d+", name)}
+    launches = {
+        name: _header_of(directory / name / "result.json")
+        for name in sorted(below)
+        if re.fullmatch(r"launch-\d+", name)
+    }
     pooled = _header_of(directory / "launches.json")
     listed = [Path(result).parent.name for result in pooled.results]
     # A run that was stopped has overwritten some launches, and not yet their list.

@@ -19,7 +19,9 @@ _DEATH = re.compile(
     r"|Segmentation fault|error while loading shared libraries|\(core dumped\)|terminate called |PBS: job killed"
     r"|(?:^|: line \d+: +\d+ )(?:Killed|Aborted|Bus error|Illegal instruction)(?=  |\r?$)|Detected \d+ oom.kill"
     # Job scripts often complain of other commands, such as `module`, and then run well.
-    r"|_perf(?:_mpi)?: (?:command not found|not found|No such file|Permission denied)", re.MULTILINE)
+    r"|_perf(?:_mpi)?: (?:command not found|not found|No such file|Permission denied)",
+    re.MULTILINE,
+)
 
 
 def _plain_lines(chunks: Iterable[str]) -> Iterator[str]:
@@ -56,8 +58,11 @@ def with_senders(chunks: Iterable[str], head: re.Pattern[str], word: str) -> Ite
     Each program prints `head` once, which contains `word`. The text before it is the prefix that identifies the
     program's other lines. `chunks` is iterated up to three times.
     """
-    senders = {_TIME.sub("", line[:found.start()]) for _, line in lines_of(chunks)
-               if word in line and (found := head.search(line))}
+    senders = {
+        _TIME.sub("", line[: found.start()])
+        for _, line in lines_of(chunks)
+        if word in line and (found := head.search(line))
+    }
     known = re.compile("|".join(re.escape(sender) for sender in sorted(senders, key=len, reverse=True)))
     counts: Counter[str] = Counter()
     if len(senders) > 1:
@@ -73,6 +78,7 @@ def with_senders(chunks: Iterable[str], head: re.Pattern[str], word: str) -> Ite
 
 def prefix_like(example: str) -> re.Pattern[str]:
     """Returns a pattern for an optional line prefix like `example`, in which times and numbers may differ."""
+
     def widened(found: re.Match[str]) -> str:
         return r"\d+" if found[0].isdigit() else r"\s*" if found[0].isspace() else re.escape(found[0])
 
@@ -86,4 +92,4 @@ def launcher_error(text: str) -> str:
     if not found:
         return ""
     begin = max(text.rfind("\n", 0, found.start()) + 1, found.start() - 100)
-    return text[begin:found.end() + 200].partition("\n")[0].strip()
+    return text[begin : found.end() + 200].partition("\n")[0].strip()

@@ -34,8 +34,13 @@ from mergewise_track.readers.mergewise_software import rule_of, software_of
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
 # The batches of the config `cluster`, before and since method 3.
-_CLUSTER_BATCHES = {"resnet50": (32, 256), "inception_v3": (32, 448), "densenet121": (32, 384), "bert_base": (16, 288),
-                    "gpt2": (4, 56)}
+_CLUSTER_BATCHES = {
+    "resnet50": (32, 256),
+    "inception_v3": (32, 448),
+    "densenet121": (32, 384),
+    "bert_base": (16, 288),
+    "gpt2": (4, 56),
+}
 _JOB_FIELDS = ("workload", "batch", "comm_ratio", "ratio_of", "grad_dtype", "compressor", "sweep", "ranks")
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
 
@@ -99,15 +104,22 @@ def gpu_model(name: object) -> str:
     return str(name or "").strip().removeprefix("NVIDIA ")
 
 
-def _machine(environment: Environment, ranks: int | None, link: Link | result_types.Link | None,
-             communicator: Communicator) -> Fields:
+def _machine(
+    environment: Environment, ranks: int | None, link: Link | result_types.Link | None, communicator: Communicator
+) -> Fields:
     network = "loopback" if communicator.is_loopback else "real"
     if link:
         network = f"emulated {link.a_us or 0:g} us {link.gbps or 0:g} Gbit/s"
         network += f" for {link.ranks}" if link.ranks not in (None, ranks) else ""
-    return nonempty_fields({"processor": (environment.processor or {}).get("model"), "ranks": ranks, "network": network,
-                  "gpu": gpu_model((environment.gpu or {}).get("name")),
-                  "clock": "virtual" if (environment.gpu or {}).get("virtual_clock") else None})
+    return nonempty_fields(
+        {
+            "processor": (environment.processor or {}).get("model"),
+            "ranks": ranks,
+            "network": network,
+            "gpu": gpu_model((environment.gpu or {}).get("name")),
+            "clock": "virtual" if (environment.gpu or {}).get("virtual_clock") else None,
+        }
+    )
 
 
 def _arithmetic(case: Case, config: Config, environment: Environment) -> Fields:
@@ -140,9 +152,13 @@ def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = 
     # Method 7 added ZeRO's waits, and another search for MergeComp's plan in the performance model.
     if method >= 7 and (case.strategy == "deepspeed" or case.strategy == "mergecomp" and not case.probes):
         return 7
-    changed = (fits_a_line
-               or case.strategy == "mergecomp" and bool(case.probes)
-               or case.strategy in _PLANNED_BY_COSTS and beside_compute)
+    changed = (
+        fits_a_line
+        or case.strategy == "mergecomp"
+        and bool(case.probes)
+        or case.strategy in _PLANNED_BY_COSTS
+        and beside_compute
+    )
     return min(method, 2) if changed else 1
 
 
@@ -188,6 +204,7 @@ def _planner_beside_real_layers(case: Case, method: int) -> int:
 
 def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> list[Measurement]:
     """Adds to each case with a ratio its step against the DDP of its job, and against its prediction."""
+
     def job_of(run: Measurement) -> str:
         return name_of({key: value for key, value in run.fields.items() if key in _JOB_FIELDS})
 
@@ -208,8 +225,11 @@ def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> lis
             details = structs.replace(details, relative=divided(run.value, {fitted_jobs.PREDICTION: case.predicted_ns}))
         if case.workload.requested_comm_ratio and ddp is not run:
             name = name_of({key: own for key, own in ddp.fields.items() if key not in _JOB_FIELDS})
-            details = structs.replace(details, relative=details.relative | divided(run.value, {name: ddp.value}),
-                                      predicted=divided(case.predicted_ns, {name: base.predicted_ns}))
+            details = structs.replace(
+                details,
+                relative=details.relative | divided(run.value, {name: ddp.value}),
+                predicted=divided(case.predicted_ns, {name: base.predicted_ns}),
+            )
         related.append(replace(run, details=details))
     return related
 
@@ -220,8 +240,9 @@ def _compressing_ns(case: Case, config: Config) -> float | None:
     return case.breakdown.labels_ns.get("pack") if is_real and case.breakdown else None
 
 
-def _details(case: Case, fields: Fields, result: Result, config: Config, profile: Profile | None,
-             value: float | None) -> Details:
+def _details(
+    case: Case, fields: Fields, result: Result, config: Config, profile: Profile | None, value: float | None
+) -> Details:
     workload, plan, earlier_batch = case.workload, case.plan, _earlier_batch(case, result, config)
     costs = costs_of(profile, plan, case.compressor_id, workload.bytes or 0) if profile and plan else {}
     calibrated = any(calibration.profile == case.profile for calibration in result.calibrations)
@@ -259,7 +280,8 @@ def _details(case: Case, fields: Fields, result: Result, config: Config, profile
         pinned=bool(costs) and not calibrated,
         compute_ns=amounts({"compute": case.compute_alone_ns}).get("compute"),
         distrust=tuple(sorted(case.distrust)),
-        margin=margin_between(case.summary.low_ns, case.summary.high_ns) if case.summary else None)
+        margin=margin_between(case.summary.low_ns, case.summary.high_ns) if case.summary else None,
+    )
 
 
 def measurements(result: Result) -> list[Measurement]:
@@ -267,13 +289,17 @@ def measurements(result: Result) -> list[Measurement]:
         raise ValueError("this is a simulation, expected a measurement: give it to `mergewise compare --exact`")
     config, environment = msgspec.convert(result.config, Config), msgspec.convert(result.environment, Environment)
     profiles, found = msgspec.convert(result.profiles, dict[str, Profile]), []
-    software = {communicator: software_of(result.facts, result.environment, communicator)
-                for communicator in {case.communicator for case in result.cases}}
+    software = {
+        communicator: software_of(result.facts, result.environment, communicator)
+        for communicator in {case.communicator for case in result.cases}
+    }
     for case, (fields, earlier) in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
         # The waits of a slowed link belong to the job, and the machine has the link of the config.
-        link = case.link and replace(case.link, **{key: config.link[key] for key in ("a_us", "gbps")
-                                                   if case.workload.slowed_link and key in config.link})
+        link = case.link and replace(
+            case.link,
+            **{key: config.link[key] for key in ("a_us", "gbps") if case.workload.slowed_link and key in config.link},
+        )
         machine = _machine(environment, case.ranks, link, case.communicator)
         machine |= _arithmetic(case, config, environment)
         if config.compute.get("compressors") == "simulated" and case.compressor != "none":
@@ -287,9 +313,18 @@ def measurements(result: Result) -> list[Measurement]:
         if "throttled" in case.flags:
             options["throttling"] = "yes"
         options |= nonempty_fields({"exchange": case.topology})  # It follows the hosts, unless an option sets it.
-        found.append(Measurement(fields, value, "ns", machine, software[case.communicator] | options, problem,
-                                 legacy=LegacyKey(earlier, machine, until=3) if earlier != fields else None,
-                                 details=_details(case, fields, result, config, profiles.get(case.profile), value)))
+        found.append(
+            Measurement(
+                fields,
+                value,
+                "ns",
+                machine,
+                software[case.communicator] | options,
+                problem,
+                legacy=LegacyKey(earlier, machine, until=3) if earlier != fields else None,
+                details=_details(case, fields, result, config, profiles.get(case.profile), value),
+            )
+        )
     return _with_relative_steps(result.cases, found)
 
 
@@ -304,10 +339,25 @@ def _points(record: Record) -> list[Measurement]:
     digest = hashlib.sha256(msgspec.json.encode([record.started, record.calibrations])).hexdigest()[:16]
     load = _gpu_load(record.method) if record.environment.gpu else 1
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
-    return [Measurement({"name": f"{curve.collective} of {size_text(point.bytes)}, {curve.variant}",
-                     "ranks": str(record.ranks), **dtype_field(record.grad_dtype)}, point.ns, "ns", machine, software,
-                        details=Details(margin=margin_between(point.low_ns, point.high_ns),
-                                        work=load if curve.variant == "beside_compute" else 1,
-                                        runs={digest: point.ns} if record.started else {}),
-                        size=MessageSize((curve.collective, curve.variant), point.bytes))
-            for curve in record.calibrations for point in curve.points if point.bytes.bit_count() == 1]
+    return [
+        Measurement(
+            {
+                "name": f"{curve.collective} of {size_text(point.bytes)}, {curve.variant}",
+                "ranks": str(record.ranks),
+                **dtype_field(record.grad_dtype),
+            },
+            point.ns,
+            "ns",
+            machine,
+            software,
+            details=Details(
+                margin=margin_between(point.low_ns, point.high_ns),
+                work=load if curve.variant == "beside_compute" else 1,
+                runs={digest: point.ns} if record.started else {},
+            ),
+            size=MessageSize((curve.collective, curve.variant), point.bytes),
+        )
+        for curve in record.calibrations
+        for point in curve.points
+        if point.bytes.bit_count() == 1
+    ]

@@ -12,11 +12,19 @@ from mergewise_track.cases import COMMAND, RUN, SCRIPT, Fields, nonempty_fields,
 # Histories have these facts under shorter names. The others get an owner, so that an entry of an earlier release,
 # which has none of that owner's, does not count as changed.
 _SHORT_NAMES = {
-    "version.mergewise": "mergewise", "version.commit": "revision", "version.driver": "driver",
-    "version.cublas": "cuBLAS", "version.cudnn": "cuDNN", "nccl_network": "NCCL's network",
-    "config.accumulation": "accumulation", "config.buffers": "buffers",
-    **{f"config.compute.{key}": key
-       for key in ("mode", "accelerator", "precision", "priority", "convolutions", "compressors")}}
+    "version.mergewise": "mergewise",
+    "version.commit": "revision",
+    "version.driver": "driver",
+    "version.cublas": "cuBLAS",
+    "version.cudnn": "cuDNN",
+    "nccl_network": "NCCL's network",
+    "config.accumulation": "accumulation",
+    "config.buffers": "buffers",
+    **{
+        f"config.compute.{key}": key
+        for key in ("mode", "accelerator", "precision", "priority", "convolutions", "compressors")
+    },
+}
 # Entries that have the config's other keys may lack these, so their owner is the run.
 _LINK = ("config.link.a_us", "config.link.gbps", "config.link.ranks")
 _OF_RULES = {"commands": COMMAND, "scripts": SCRIPT}
@@ -48,15 +56,25 @@ def _readable(name: str, value: Any) -> Any:
 def _beside_facts(environment: Mapping[str, Any]) -> Fields:
     """Returns what may explain a change, but is no fact because runs that differ in it can be pooled."""
     build, host, gpu, variables = (environment.get(key) or {} for key in ("mergewise", "host", "gpu", "settings"))
-    return nonempty_fields({**variables, "SLURM_JOB_ID": None, "host": host.get("name"), "kernel": host.get("kernel"),
-                            "libc": host.get("libc"), "clock": "virtual" if gpu.get("virtual_clock") else None,
-                            "compiler": build.get("compiler"), "build": build.get("build_type")})
+    return nonempty_fields(
+        {
+            **variables,
+            "SLURM_JOB_ID": None,
+            "host": host.get("name"),
+            "kernel": host.get("kernel"),
+            "libc": host.get("libc"),
+            "clock": "virtual" if gpu.get("virtual_clock") else None,
+            "compiler": build.get("compiler"),
+            "build": build.get("build_type"),
+        }
+    )
 
 
 def software_of(facts: Facts, environment: Mapping[str, Any], communicator: Communicator) -> Fields:
     """Returns what the cases with this communicator share. The facts that choose the cases show in their names."""
-    shared = {name: _readable(name, value) for name, value in facts.items()
-              if name not in (*CHOOSING_CASES, *_OF_RULES)}
+    shared = {
+        name: _readable(name, value) for name, value in facts.items() if name not in (*CHOOSING_CASES, *_OF_RULES)
+    }
     found = _beside_facts(environment)
     if communicator.nccl_version:  # Older results have the version only here, and histories only for such cases.
         found["NCCL"] = str(shared.pop("version.nccl", communicator.nccl_version))
@@ -65,5 +83,10 @@ def software_of(facts: Facts, environment: Mapping[str, Any], communicator: Comm
 
 def rule_of(facts: Facts, strategy: str) -> Fields:
     """Returns the command of a user's strategy, and the digest of its script."""
-    return nonempty_fields({option_key(strategy, key): own.get(strategy)
-                            for name, key in _OF_RULES.items() if isinstance(own := facts.get(name), dict)})
+    return nonempty_fields(
+        {
+            option_key(strategy, key): own.get(strategy)
+            for name, key in _OF_RULES.items()
+            if isinstance(own := facts.get(name), dict)
+        }
+    )

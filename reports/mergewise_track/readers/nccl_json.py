@@ -13,8 +13,14 @@ from mergewise_track.readers.nccl_run import IN_PLACE, OUT_OF_PLACE, Device, Ncc
 
 Number = float | Literal["nan"]
 # Maps the JSON's keys to the names in the text output.
-_SETTINGS = {"warmup_iters": "warmup iters", "iterations": "iters", "aggregated_iterations": "agg iters",
-             "validation": "validation", "graph": "graph", "unalign": "unalign"}
+_SETTINGS = {
+    "warmup_iters": "warmup iters",
+    "iterations": "iters",
+    "aggregated_iterations": "agg iters",
+    "validation": "validation",
+    "graph": "graph",
+    "unalign": "unalign",
+}
 _MODES = {"blocking_collectives": "blocking", "parallel_init": "parallel init", "per_iter_timing": "per-iteration"}
 _BEGINNING = re.compile(r'\s*\{\s*"version"\s*:\s*\d+\s*,\s*"(start_time|args)"')
 _RCCL = re.compile(r'^[ \t]*(\[\s*)?\{[^{}]{0,1000}"inPlace"\s*:', re.MULTILINE)
@@ -90,8 +96,9 @@ def _row(line: _Line) -> Row:
             continue
         if (time := side.time if side.cpu_time is None else side.cpu_time) is None:
             raise ValueError(f"the result of {line.size} bytes has no time, expected the JSON of nccl-tests 2")
-        row.timings[place] = Timing(float(time), wrong=None if side.nwrong is None else float(side.nwrong),
-                                    on_cpu=side.cpu_time is not None)
+        row.timings[place] = Timing(
+            float(time), wrong=None if side.nwrong is None else float(side.nwrong), on_cpu=side.cpu_time is not None
+        )
     return row
 
 
@@ -100,8 +107,10 @@ def run_of(raw: dict[str, object]) -> NcclRun:
     config, setup = test.config, msgspec.convert(raw, _Configured).config
     per_process = setup.ngpus * setup.nthreads
     run = NcclRun(program=test.args[0] if test.args else "", ranks=len(setup.devices) * per_process or None)
-    run.devices = [Device(index * per_process, one.hostname, one.device_info, one.group, one.pid)
-                   for index, one in enumerate(setup.devices)]
+    run.devices = [
+        Device(index * per_process, one.hostname, one.device_info, one.group, one.pid)
+        for index, one in enumerate(setup.devices)
+    ]
     run.host_count, run.started = len(run.hosts) or None, str(test.start_time or "")
     run.legacy_title, run.legacy_devices, run.legacy_ranks = run.program, run.devices, run.ranks or 0
     error = "; ".join(filter(None, map(str.strip, test.errors)))
@@ -136,8 +145,15 @@ def _rccl_runs(raw: object) -> list[NcclRun]:
         timing = Timing(float(line.time), wrong=None if line.wrong == "N/A" else float(line.wrong))
         # The file has six significant digits.
         timing = timing._replace(rounding=5e-6 * timing.us)
-        run.rows.append(Row(line.size, None, line.type, line.redop or "none",
-                            timings={IN_PLACE if line.in_place else OUT_OF_PLACE: timing}))
+        run.rows.append(
+            Row(
+                line.size,
+                None,
+                line.type,
+                line.redop or "none",
+                timings={IN_PLACE if line.in_place else OUT_OF_PLACE: timing},
+            )
+        )
     return list(runs.values())
 
 
@@ -152,7 +168,7 @@ def runs_in(text: str) -> list[NcclRun] | None:
     if not is_rccl and not _BEGINNING.match(text):
         return None
     lines_before = text.count("\n", 0, is_rccl.start()) if is_rccl else 0
-    text = text[is_rccl.start():] if is_rccl else text
+    text = text[is_rccl.start() :] if is_rccl else text
     # C prints these for a bandwidth over no time.
     text = re.sub(r'(?<=":)\s*-?(inf|nan)\b', '"nan"', text).strip()
     if is_rccl and not text.startswith("["):
@@ -160,7 +176,7 @@ def runs_in(text: str) -> list[NcclRun] | None:
     try:
         raw = json.JSONDecoder().raw_decode(text)[0] if is_rccl else json.loads(text)
     except json.JSONDecodeError as error:
-        if re.search(r"[]}]", text[error.pos:]) and not error.msg.startswith("Unterminated"):
+        if re.search(r"[]}]", text[error.pos :]) and not error.msg.startswith("Unterminated"):
             if is_rccl:
                 error.lineno += lines_before
                 raise

@@ -29,5 +29,10 @@ def guessed(row: Row) -> str:
 
 def machine(run: NcclRun) -> Fields:
     hosts = {device.host for device in run.legacy_devices}
-    return nonempty_fields({"gpu": " and ".join(sorted({gpu_model(device.name) for device in run.legacy_devices})),
-                  "ranks": run.legacy_ranks or None, "network": f"{len(hosts)} hosts" if len(hosts) > 1 else None})
+    return nonempty_fields(
+        {
+            "gpu": " and ".join(sorted({gpu_model(device.name) for device in run.legacy_devices})),
+            "ranks": run.legacy_ranks or None,
+            "network": f"{len(hosts)} hosts" if len(hosts) > 1 else None,
+        }
+    )

@@ -18,10 +18,14 @@ _SETTINGS_LINE = re.compile(r"(?:# )?nThread (\d+) nGpus (\d+)")
 _SETTING = re.compile(r"(warmup iters|agg iters|iters|validation|graph|unalign): (\d+)")
 _MODE = re.compile(r"# (Blocking|Parallel Init|Per-Iteration)(?: Enabled| Report): *(.*)")
 _VERSION = re.compile(r"# ([nr]ccl-tests) version (\S+)")
-_DEVICE = re.compile(r"Rank\s+(\d+)\s+(?:Group\s+(-?\d+)\s+)?(?:Pid\s+(\d+)\s+)?on\s+(\S+)\s+device\s+(\d+)"
-                     r"(?:\s+\[[^]]*\])?(.*)")
-_FAILURE = re.compile(r"(?:\b[\w.-]{1,255}(?: pid \d+)?: )?Test (?:\w+ )?(?:failure|timeout \(\d+s\)) \S+:\d+.*"
-                      r"|Invalid number of GPUs: .*")
+_DEVICE = re.compile(
+    r"Rank\s+(\d+)\s+(?:Group\s+(-?\d+)\s+)?(?:Pid\s+(\d+)\s+)?on\s+(\S+)\s+device\s+(\d+)"
+    r"(?:\s+\[[^]]*\])?(.*)"
+)
+_FAILURE = re.compile(
+    r"(?:\b[\w.-]{1,255}(?: pid \d+)?: )?Test (?:\w+ )?(?:failure|timeout \(\d+s\)) \S+:\d+.*"
+    r"|Invalid number of GPUs: .*"
+)
 _NCCL_LOG = re.compile(r":\d+:\d+ \[-?\d+\] .*?NCCL (INFO|WARN|TRACE) ?(.*)")
 _OTHER_LOG = re.compile(r"\[\d{10}\.\d+\] \[.*|libfabric:\d+:.*")
 _DRIVER = re.compile(r"(?i)(?<!CUDA )\bdriver[ _]version *[:=]? *(\d+(?:\.\d+)+)")
@@ -44,8 +48,15 @@ class _Stage(IntEnum):
 
 def is_log(text: str) -> bool:
     # Patterns that start with plain text are found much faster than their alternation.
-    return any(re.search(mark, text) for mark in (r"nThread \d+ nGpus", "# [nr]ccl-tests version",
-                                                  "# Collective test starting", r"time\s+algbw\s+busbw"))
+    return any(
+        re.search(mark, text)
+        for mark in (
+            r"nThread \d+ nGpus",
+            "# [nr]ccl-tests version",
+            "# Collective test starting",
+            r"time\s+algbw\s+busbw",
+        )
+    )
 
 
 def has_failure(text: str) -> bool:
@@ -89,8 +100,8 @@ class _Reader:
     def _reach(self, stage: _Stage, number: int) -> None:
         if self._stage >= stage:
             # A command that precedes a header belongs to the next run.
-            commands, places = self._run.commands[self._own_commands:], self._places
-            del self._run.commands[self._own_commands:]
+            commands, places = self._run.commands[self._own_commands :], self._places
+            del self._run.commands[self._own_commands :]
             self.end(_CUT_OFF)
             self._run.commands, self._places = commands, places
         self._stage, self._run.line = stage, self._run.line or number
@@ -122,7 +133,7 @@ class _Reader:
     def _without_logs(self, line: str) -> str:
         if "NCCL" in line and (logged := _NCCL_LOG.search(line)):
             self._take_log(logged[1], logged[2].strip())
-            line = line[:logged.start()]
+            line = line[: logged.start()]
             if not self._table:
                 return ""
             host = next((host for host in self._hosts if line.endswith(host)), None)
@@ -151,8 +162,9 @@ class _Reader:
         if found := _DRIVER.search(line):
             _add_value(self._run.preamble, "driver", found[1])
         if self._stage < _Stage.TABLE:
-            self._run.preamble |= {name: value.strip("'\"") for name, value in _ASSIGNMENT.findall(line)
-                                   if "$" not in value}
+            self._run.preamble |= {
+                name: value.strip("'\"") for name, value in _ASSIGNMENT.findall(line) if "$" not in value
+            }
 
     def _take_version(self, line: str) -> None:
         if "version" not in line.lower() and "-library=" not in line:
@@ -178,8 +190,14 @@ class _Reader:
         elif found := _MODE.search(line):
             self._run.settings[found[1].lower()] = found[2].strip() if found[1] == "Blocking" else "on"
         elif found := _DEVICE.search(line):
-            device = Device(int(found[1]), found[4], found[6].strip(), int(found[2] or 0),
-                            int(found[3]) if found[3] else None, int(found[5]))
+            device = Device(
+                int(found[1]),
+                found[4],
+                found[6].strip(),
+                int(found[2] or 0),
+                int(found[3]) if found[3] else None,
+                int(found[5]),
+            )
             if self._stage != _Stage.DEVICES or device.rank in self._ranks:
                 self._reach(_Stage.DEVICES, number)
             self._ranks.add(device.rank)
@@ -187,7 +205,7 @@ class _Reader:
             self._legacy_devices += [device] * bool(device.name)
         elif "algbw" in line and (found := HEAD.search(line)):
             self._reach(_Stage.TABLE, number)
-            self._table, self._prefix = Table(found[1], self._places), log_lines.prefix_like(line[:found.start()])
+            self._table, self._prefix = Table(found[1], self._places), log_lines.prefix_like(line[: found.start()])
         elif "-place" in line:
             self._places = line
         return bool(found)
@@ -198,8 +216,10 @@ class _Reader:
             return False
         if self._stage == _Stage.NOTHING and not (average and self._awaits_average):
             if any(run.death == _CUT_OFF for run in self.runs):
-                raise ValueError(f"line {number} ends a second table, so the output of several tests is mixed; write "
-                                 "each to a file of its own, or label the lines, as `srun -l` does")
+                raise ValueError(
+                    f"line {number} ends a second table, so the output of several tests is mixed; write "
+                    "each to a file of its own, or label the lines, as `srun -l` does"
+                )
             self._reach(_Stage.TABLE, number)
             self.end("the beginning of its output is cut off")
         self.end("")
@@ -220,7 +240,7 @@ class _Reader:
             sender = next((host for host in self._hosts if sender.endswith(host)), sender)
             self._run.error = self._run.error or sender + colon + words
             return
-        if self._table and (prefix := self._prefix.match(line)) and self._table.take(number, line[prefix.end():]):
+        if self._table and (prefix := self._prefix.match(line)) and self._table.take(number, line[prefix.end() :]):
             return
         if not line or self._take_end(number, line):
             return

@@ -12,13 +12,36 @@ from mergewise_track.readers.mergewise_json import gpu_model
 # The table of an older log does not always tell these collectives apart.
 ALL_GATHER_OR_ALLTOALL, GATHER_OR_SCATTER = AMBIGUOUS = ("all_gather or alltoall", "gather or scatter")
 # A name that is part of another comes after it.
-COLLECTIVES = ("all_reduce", "all_gather", "reduce_scatter", "alltoallv", "alltoall", "broadcast", "sendrecv",
-               "hypercube", "reduce", "gather", "scatter")
+COLLECTIVES = (
+    "all_reduce",
+    "all_gather",
+    "reduce_scatter",
+    "alltoallv",
+    "alltoall",
+    "broadcast",
+    "sendrecv",
+    "hypercube",
+    "reduce",
+    "gather",
+    "scatter",
+)
 OUT_OF_PLACE, IN_PLACE = "out of place", "in place"
 _EVERYDAY_WORDS = ("reduce", "gather", "scatter")
 _WITHOUT_IN_PLACE = ("sendrecv", "alltoall", "alltoallv")  # These do not check their in-place results.
-_TYPE_BYTES = {"half": 2, "bfloat16": 2, "float": 4, "double": 8, "char": 1, "int": 4, "int8": 1, "uint8": 1,
-               "int32": 4, "uint32": 4, "int64": 8, "uint64": 8}
+_TYPE_BYTES = {
+    "half": 2,
+    "bfloat16": 2,
+    "float": 4,
+    "double": 8,
+    "char": 1,
+    "int": 4,
+    "int8": 1,
+    "uint8": 1,
+    "int32": 4,
+    "uint32": 4,
+    "int64": 8,
+    "uint64": 8,
+}
 
 
 class Timing(NamedTuple):

@@ -16,8 +16,10 @@ _NUMBER = r"(?:-?\d+(?:\.\d+)?(?:e[+-]?\d+)?|-?nan|-?inf)"
 _TYPES = r"bfloat16|float|double|half|u?int(?:8|32|64)?|char|(?:f|fp|bf)8_?e\dm\d"
 _START = re.compile(rf"(?<![\w.])(\d+)\s+(\d+)\s+({_TYPES})(?![\d_])")
 _START_OF_ANY_TYPE = re.compile(r"\s*(\d+)\s+(\d+)\s+([a-z]\w*)(?=\s.*\d\.\d+\s+\d+\.\d)")
-_CELLS = {"redop": r"(?:\s+(?P<redop>none|sum|prod|max|min|avg|mulsum|[a-z]+(?=\s+-?\d)))?",
-          "root": r"\s+(?P<root>-1|\d+)"}
+_CELLS = {
+    "redop": r"(?:\s+(?P<redop>none|sum|prod|max|min|avg|mulsum|[a-z]+(?=\s+-?\d)))?",
+    "root": r"\s+(?P<root>-1|\d+)",
+}
 _BLANK_SIDE = 32  # So many spaces stand for out-of-place results that were not measured.
 
 
@@ -45,8 +47,10 @@ class Table:
         self._damaged: list[int] = []
         times = [index for index, column in enumerate(self.columns) if column in ("time", "cputime")]
         only_in_place = len(times) == 1 and "in-place" in places and "out-of-place" not in places
-        self.places = [IN_PLACE] if only_in_place else [OUT_OF_PLACE, IN_PLACE][:len(times)]
-        self._start = re.compile("".join(_CELLS.get(name, r"\s+\S+") for name in self.columns[3:min(times, default=3)]))
+        self.places = [IN_PLACE] if only_in_place else [OUT_OF_PLACE, IN_PLACE][: len(times)]
+        self._start = re.compile(
+            "".join(_CELLS.get(name, r"\s+\S+") for name in self.columns[3 : min(times, default=3)])
+        )
         self._pieces: list[_Piece] = []
         for side, (place, begin, end) in enumerate(zip(self.places, times, [*times[1:], None], strict=False)):
             names = self.columns[begin:end]
@@ -54,8 +58,10 @@ class Table:
             cells = rf"\s({_NUMBER})" + rf"\s+({_NUMBER}|N/A)" * (count - 1)
             self._pieces.append(_Piece(re.compile(cells + r"(?![\d.])"), names[:count], place, side))
             if end is not None and names[count:]:
-                others = (_NUMBER if name.startswith("i_") else r"\S+ \S+" if name == "timestamp" else r"\S+"
-                          for name in names[count:])
+                others = (
+                    _NUMBER if name.startswith("i_") else r"\S+ \S+" if name == "timestamp" else r"\S+"
+                    for name in names[count:]
+                )
                 self._pieces.append(_Piece(re.compile(r"\s" + r"\s+".join(others))))
         self._awaited: list[_Piece] = []
 
@@ -66,19 +72,20 @@ class Table:
             return True
         if start := _START.search(line) or _START_OF_ANY_TYPE.match(line):
             rest = self._start.match(line, start.end())
-            if not rest and line[:start.start()].strip():
+            if not rest and line[: start.start()].strip():
                 return False  # Someone's sentence happens to hold two numbers and a type.
             if not rest or len(self.units) < len(self.places) or not set(self.units) <= NANOSECONDS.keys():
                 self._damaged.append(number)
                 self._awaited = []
                 return True
             cells = rest.groupdict()
-            self.rows.append(Row(int(start[1]), int(start[2]), start[3], cells.get("redop") or "none",
-                                 int(cells.get("root", -1))))
+            self.rows.append(
+                Row(int(start[1]), int(start[2]), start[3], cells.get("redop") or "none", int(cells.get("root", -1)))
+            )
             self._numbers.append(number)
             blank = line.startswith(" " * _BLANK_SIDE, rest.end())
             self._awaited = self._pieces[-1:] if blank else list(self._pieces)
-            self._continue(line[rest.end():])
+            self._continue(line[rest.end() :])
             return True
         # Other programs print rows of numbers too, but hardly two neighbors with decimals.
         return bool(self._awaited and re.search(r"\d\.\d+\s+\d+\.\d", line)) and self._continue(" " + line)
@@ -109,5 +116,7 @@ class Table:
         sides = max((len(row.timings) for row in self.rows), default=0) or 1
         short = [number for number, row in zip(self._numbers, self.rows, strict=True) if len(row.timings) < sides]
         if damaged := self._damaged + short:
-            raise ValueError(f"line {min(damaged)} is cut off or does not match the header, expected "
-                             f"{' '.join(self.columns)} under a line of units such as (us); repair or remove the line")
+            raise ValueError(
+                f"line {min(damaged)} is cut off or does not match the header, expected "
+                f"{' '.join(self.columns)} under a line of units such as (us); repair or remove the line"
+            )

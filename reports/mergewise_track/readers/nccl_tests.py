@@ -52,9 +52,14 @@ def problem_of(run: NcclRun, timings: list[Timing]) -> problems.Problem | None:
 def _machine(run: NcclRun) -> Fields:
     groups = run.groups
     spans = " or ".join(map(str, sorted({len({device.host for device in group}) for group in groups})))
-    return nonempty_fields({"gpu": run.gpu, "ranks": run.ranks,
-                  "network": f"{run.host_count} hosts" if (run.host_count or 0) > 1 else None,
-                  "groups": f"{len(groups)}, each on {spans} host{'s' * (spans != '1')}" if len(groups) > 1 else None})
+    return nonempty_fields(
+        {
+            "gpu": run.gpu,
+            "ranks": run.ranks,
+            "network": f"{run.host_count} hosts" if (run.host_count or 0) > 1 else None,
+            "groups": f"{len(groups)}, each on {spans} host{'s' * (spans != '1')}" if len(groups) > 1 else None,
+        }
+    )
 
 
 def _settings(row: Row, place: str, remark: str) -> str:
@@ -63,14 +68,16 @@ def _settings(row: Row, place: str, remark: str) -> str:
 
 
 def _fields(collective: str, row: Row, place: str, remark: str, ranks: int | None) -> Fields:
-    return nonempty_fields({"name": f"{collective} of {size_text(row.size)}, {_settings(row, place, remark)}",
-                            "ranks": ranks})
+    return nonempty_fields(
+        {"name": f"{collective} of {size_text(row.size)}, {_settings(row, place, remark)}", "ranks": ranks}
+    )
 
 
 def _measured(run: NcclRun, collective: str, variant: str, launch: Run, file_name: str) -> FinishedRun:
     machine, legacy_machine = _machine(run), nccl_legacy.machine(run)
-    software = nonempty_fields({**run.preamble, **(run.environment or {}), **run.settings, **run.versions,
-                                "host": " ".join(run.hosts)})
+    software = nonempty_fields(
+        {**run.preamble, **(run.environment or {}), **run.settings, **run.versions, "host": " ".join(run.hosts)}
+    )
     legacy_name = nccl_legacy.named(run, file_name)
     pids = {str(device.pid) for device in run.devices if device.pid is not None}
     found = FinishedRun(launch, [], mark=" ".join(sorted(pids)))
@@ -82,11 +89,29 @@ def _measured(run: NcclRun, collective: str, variant: str, launch: Run, file_nam
             # The table's own bandwidths have two decimals, which on a slow link are steps of 10 %.
             value, unit, remark = us and row.size / us * 1e6, "B/s", ", algbw"
         fields = _fields(collective, row, place, remark + variant, run.ranks)
-        legacy = LegacyKey(_fields(legacy_name or nccl_legacy.guessed(row), row, run.legacy_place or place, remark,
-                                run.legacy_ranks or None), legacy_machine)
-        found.measurements.append(Measurement(fields, None if problem else value, unit, machine, software, problem,
-                                      launch=launch, legacy=None if legacy == LegacyKey(fields, machine) else legacy,
-                                      size=size))
+        legacy = LegacyKey(
+            _fields(
+                legacy_name or nccl_legacy.guessed(row),
+                row,
+                run.legacy_place or place,
+                remark,
+                run.legacy_ranks or None,
+            ),
+            legacy_machine,
+        )
+        found.measurements.append(
+            Measurement(
+                fields,
+                None if problem else value,
+                unit,
+                machine,
+                software,
+                problem,
+                launch=launch,
+                legacy=None if legacy == LegacyKey(fields, machine) else legacy,
+                size=size,
+            )
+        )
         found.rounding.append(us and max(timing.rounding for timing in timings) / us)
     return found
 
@@ -101,8 +126,14 @@ def _variants(runs: list[NcclRun], collectives: list[str]) -> list[str]:
     found = [""] * len(runs)
     for indices in same_name.values():
         all_tell = all(runs[index].environment is not None for index in indices)
-        settings = [{item for item in (runs[index].settings | (all_tell and runs[index].environment or {})).items()
-                     if not _INCIDENTAL.fullmatch(item[0])} for index in indices]
+        settings = [
+            {
+                item
+                for item in (runs[index].settings | (all_tell and runs[index].environment or {})).items()
+                if not _INCIDENTAL.fullmatch(item[0])
+            }
+            for index in indices
+        ]
         shared = set.intersection(*settings)
         seen: Counter[str] = Counter()
         for index, own in zip(indices, settings, strict=True):
@@ -117,8 +148,9 @@ def _placed(finished: FinishedRun, test: str, seen: Counter[object]) -> Finished
     """Records the table's position in its log. `seen` counts the earlier tables of each case and set of hosts."""
     keys = [(case.fields["name"], case.fields.get("ranks"), case.launch.hosts) for case in finished.measurements]
     seen.update(set(keys))
-    finished.measurements = [replace(case, table=TablePlace(test, seen[key]))
-                             for case, key in zip(finished.measurements, keys, strict=True)]
+    finished.measurements = [
+        replace(case, table=TablePlace(test, seen[key])) for case, key in zip(finished.measurements, keys, strict=True)
+    ]
     return finished
 
 

@@ -84,8 +84,9 @@ def _nanoseconds(name: str, summary: Summary) -> float:
 
 def _sample_noise(state: State) -> float | None:
     """Returns the relative standard deviation of the cold samples. NVBench records none for a batch."""
-    values = [datum.value for summary in state.summaries or [] if summary.tag in _NOISES
-              for datum in summary.data or []]
+    values = [
+        datum.value for summary in state.summaries or [] if summary.tag in _NOISES for datum in summary.data or []
+    ]
     # It is "inf" if there were too few samples.
     return next((float(str(value)) for value in values if re.fullmatch(r"\d(\.\d+)?(e-\d+)?", str(value))), None)
 
@@ -96,8 +97,11 @@ def _times(name: str, state: State) -> list[tuple[str, float | None, problems.Pr
         # NVBench catches a benchmark's exception and records the state as skipped.
         problem = problems.failed if state.skip_reason.startswith("Unexpected error") else problems.skipped
         return [(name, None, problem(state.skip_reason))]
-    return [(name + _TIMES[summary.tag], _nanoseconds(name, summary), None) for summary in state.summaries or []
-            if summary.tag in _TIMES] or [(name, None, problems.Problem("untimed", "it has no time"))]
+    return [
+        (name + _TIMES[summary.tag], _nanoseconds(name, summary), None)
+        for summary in state.summaries or []
+        if summary.tag in _TIMES
+    ] or [(name, None, problems.Problem("untimed", "it has no time"))]
 
 
 def renumbered(name: str, numbers: dict[str, str]) -> str:
@@ -107,8 +111,12 @@ def renumbered(name: str, numbers: dict[str, str]) -> str:
 
 def _positions(document: Document) -> dict[str, str]:
     """Maps the number of each device that was used to its position, since a runner may get any GPU of its host."""
-    used = dict.fromkeys(state.device for benchmark in document.benchmarks or [] for state in benchmark.states or []
-                         if state.device is not None)
+    used = dict.fromkeys(
+        state.device
+        for benchmark in document.benchmarks or []
+        for state in benchmark.states or []
+        if state.device is not None
+    )
     return {str(number): str(position) for position, number in enumerate(used)}
 
 
@@ -128,10 +136,16 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
             seen[name] += 1
             device = None if state.device is None else devices.get(state.device)
             machine = nonempty_fields({"gpu": device and gpu_model(device.name)})
-            software = nonempty_fields({"NVBench": own.get("git_version") or own.get("string"),
-                                        GPU_NUMBERS: " ".join(positions),
-                                        "PTX": device and device.ptx_version, "ECC": device and device.ecc_state})
-            found += [Measurement({"name": case}, time, "ns", machine, software, problem,
-                                  sample_noise=_sample_noise(state))
-                      for case, time, problem in _times(name + f" ({seen[name]})" * (seen[name] > 1), state)]
+            software = nonempty_fields(
+                {
+                    "NVBench": own.get("git_version") or own.get("string"),
+                    GPU_NUMBERS: " ".join(positions),
+                    "PTX": device and device.ptx_version,
+                    "ECC": device and device.ecc_state,
+                }
+            )
+            found += [
+                Measurement({"name": case}, time, "ns", machine, software, problem, sample_noise=_sample_noise(state))
+                for case, time, problem in _times(name + f" ({seen[name]})" * (seen[name] > 1), state)
+            ]
     return found

@@ -49,5 +49,7 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
             "pytest-benchmark": document.version,
         }
     )
-    return [Measurement({"name": one.fullname or one.name}, 1e9 * one.stats.median, "ns", machine, software)
-            for one in document.benchmarks]
+    return [
+        Measurement({"name": one.fullname or one.name}, 1e9 * one.stats.median, "ns", machine, software)
+        for one in document.benchmarks
+    ]

@@ -153,7 +153,8 @@ def check_names(job: Job, trial: Trial) -> None:
     for message in messages:
         if blamed := re.match(r"(ranks? .*?) (died|stalled|got a slow link)", message):
             assert blamed[1] == f"rank {trial.victim} on {job.host(trial.victim)}" or (
-                trial.phase == "meeting" and trial.victim is None), "another rank is blamed"
+                trial.phase == "meeting" and trial.victim is None
+            ), "another rank is blamed"
         if ends := re.match(r"(.*) lost contact with (.*?) \(", message):
             assert f"rank {trial.victim} on {job.host(trial.victim)}" in ends.groups(), "another link is blamed"
     if trial.phase == "meeting":
@@ -215,8 +216,9 @@ def table(trials: list[Trial], times: list[float | None]) -> str:
     rows = [["longest time until all had ended, s (runs)", *PHASES], ["---"] * (1 + len(PHASES))]
     for fault in FAULTS:
         found = [cells[fault, phase] for phase in PHASES]
-        rows.append([fault, *("-" if not one else "FAILED" if None in one else f"{max(one):.1f} ({len(one)})"
-                              for one in found)])
+        rows.append(
+            [fault, *("-" if not one else "FAILED" if None in one else f"{max(one):.1f} ({len(one)})" for one in found)]
+        )
     return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 

@@ -37,22 +37,36 @@ GO_ON = {"closed pipe", "hangup under nohup"}
 
 def write_config(folder: Path) -> Path:
     for name, backward_ns in (("first", 1e4), ("second", 2e7)):
-        (folder / f"{name}.json").write_text(json.dumps({
-            "schema": "mergewise/profile/1", "name": name, "forward_ns": 1e4,
-            "tensors": [{"name": "t", "bytes": 400, "backward_ns": backward_ns}],
-            "all_reduce": {"model": "linear", "a_ns": 1e4, "b_ns_per_byte": 1}}))
+        (folder / f"{name}.json").write_text(
+            json.dumps(
+                {
+                    "schema": "mergewise/profile/1",
+                    "name": name,
+                    "forward_ns": 1e4,
+                    "tensors": [{"name": "t", "bytes": 400, "backward_ns": backward_ns}],
+                    "all_reduce": {"model": "linear", "a_ns": 1e4, "b_ns_per_byte": 1},
+                }
+            )
+        )
     config = folder / "config.yaml"
-    config.write_text("{name: faults, workloads: [{profile: first.json}, {profile: second.json}], strategies: [wfbp],"
-                      " ranks: [2], iterations: {block: 2, max: 100, target: 1e-9}}")
+    config.write_text(
+        "{name: faults, workloads: [{profile: first.json}, {profile: second.json}], strategies: [wfbp],"
+        " ranks: [2], iterations: {block: 2, max: 100, target: 1e-9}}"
+    )
     return config
 
 
 def interrupt(program: Path, kind: str, folder: Path, draws: random.Random) -> None:
     """Raises AssertionError, or OSError for a missing result, where something was lost."""
     starter, signals = KINDS[kind]
-    process = subprocess.Popen([*starter, program, "run", write_config(folder), "--out", folder], text=True,
-                               stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                               env=os.environ | {"TMPDIR": str(folder), "MERGEWISE_REPORT": "off"})
+    process = subprocess.Popen(
+        [*starter, program, "run", write_config(folder), "--out", folder],
+        text=True,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        env=os.environ | {"TMPDIR": str(folder), "MERGEWISE_REPORT": "off"},
+    )
     lines_until(process, "second, 2 ranks: measuring")
     time.sleep(draws.uniform(0, 0.3))
     if kind in UNREAD:

@@ -26,11 +26,21 @@ wait $! 2>/dev/null; echo "exit $?" >&2
 def write_config(folder: Path, **more: object) -> Path:
     """One rank finishes a set at once. Three then calibrate, and take a tenth of a second for each iteration."""
     tensors = [{"name": f"t{i}", "bytes": 1 << 19, "backward_ms": 1} for i in range(4)]
-    (folder / "model.yaml").write_text(json.dumps(
-        {"schema": "mergewise/model/1", "name": "net", "batch": 1, "forward_ms": 1, "tensors": tensors}))
-    (folder / "config.yaml").write_text(json.dumps({
-        "name": "faults", "workloads": [{"file": "model.yaml"}], "strategies": ["wfbp", "single"], "ranks": [1, RANKS],
-        "iterations": {"block": 2, "max": 40, "target": 1e-9}, **more}))
+    (folder / "model.yaml").write_text(
+        json.dumps({"schema": "mergewise/model/1", "name": "net", "batch": 1, "forward_ms": 1, "tensors": tensors})
+    )
+    (folder / "config.yaml").write_text(
+        json.dumps(
+            {
+                "name": "faults",
+                "workloads": [{"file": "model.yaml"}],
+                "strategies": ["wfbp", "single"],
+                "ranks": [1, RANKS],
+                "iterations": {"block": 2, "max": 40, "target": 1e-9},
+                **more,
+            }
+        )
+    )
     return folder / "config.yaml"
 
 
@@ -51,8 +61,13 @@ class Job:
         self.pids: dict[int, int] = {}
         command = [*starter, program, "run", config, "--out", self.out, "--timeout", f"{DEADLINE_S}s", "--no-report"]
         self.process = subprocess.Popen(
-            list(map(str, command)), text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, env=os.environ | {"TMPDIR": str(self.temporary), "SLURMD_NODENAME": "n0"})
+            list(map(str, command)),
+            text=True,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env=os.environ | {"TMPDIR": str(self.temporary), "SLURMD_NODENAME": "n0"},
+        )
         self.reader = threading.Thread(target=self.read)
         self.reader.start()
 
@@ -135,8 +150,26 @@ class ClusterJob(Job):
 
     def slow(self, rank: int) -> None:
         for space, interface in ((f"{self.name}-switch", f"port{rank}"), (f"{self.name}-{rank}", "eth0")):
-            subprocess.run(["tc", "-n", space, "qdisc", "change", "dev", interface, "root", "tbf", "rate",
-                            f"{MEGABITS / 100}mbit", "burst", "131072", "latency", "50ms"], check=True)
+            subprocess.run(
+                [
+                    "tc",
+                    "-n",
+                    space,
+                    "qdisc",
+                    "change",
+                    "dev",
+                    interface,
+                    "root",
+                    "tbf",
+                    "rate",
+                    f"{MEGABITS / 100}mbit",
+                    "burst",
+                    "131072",
+                    "latency",
+                    "50ms",
+                ],
+                check=True,
+            )
 
     def close(self) -> None:
         super().close()

@@ -32,8 +32,17 @@ def nvcc(*arguments):
 def ptx(tmp_path_factory):
     source = tmp_path_factory.mktemp("kernels") / "kernels.cu"
     source.write_text(SOURCE)
-    nvcc("-std=c++20", "--extended-lambda", "--fmad=false", f"-I{ROOT}", "-arch=compute_80", "-ptx", source, "-o",
-         source.with_suffix(".ptx"))
+    nvcc(
+        "-std=c++20",
+        "--extended-lambda",
+        "--fmad=false",
+        f"-I{ROOT}",
+        "-arch=compute_80",
+        "-ptx",
+        source,
+        "-o",
+        source.with_suffix(".ptx"),
+    )
     return source.with_suffix(".ptx")
 
 
@@ -58,7 +67,15 @@ def test_qsgd_adds_a_square_with_one_fp64_instruction(ptx):
 @pytest.mark.parametrize("target", ["sm_75", "sm_80", "sm_90"])
 def test_the_emulated_nccl_kernel_takes_as_many_registers(tmp_path, target):
     """Registers are allocated in units of 8, so more than 88 are NCCL's 96."""
-    report = nvcc("-std=c++20", f"-I{ROOT}", f"-arch={target}", "-cubin", "-Xptxas=-v", "-o", tmp_path / "occupy.cubin",
-                  ROOT / "bench/runtime/collective/cuda_link/occupy.cu")
+    report = nvcc(
+        "-std=c++20",
+        f"-I{ROOT}",
+        f"-arch={target}",
+        "-cubin",
+        "-Xptxas=-v",
+        "-o",
+        tmp_path / "occupy.cubin",
+        ROOT / "bench/runtime/collective/cuda_link/occupy.cu",
+    )
     ((spilled, registers),) = re.findall(r"(?s)(\d+) bytes spill stores.*Used (\d+) registers", report)
     assert 88 < int(registers) <= 96 and int(spilled) <= 16, report

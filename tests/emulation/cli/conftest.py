@@ -34,8 +34,14 @@ class Machine:
     def start(self, *command: object, **variables: str) -> subprocess.Popen[str]:
         kept = {name: value for name, value in os.environ.items() if name.startswith(("PATH", "PTX_", "OPENBLAS_"))}
         kept["MERGEWISE_REPORT"] = "off"
-        return subprocess.Popen(list(map(str, command)), cwd=self.directory, env=kept | variables, text=True,
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        return subprocess.Popen(
+            list(map(str, command)),
+            cwd=self.directory,
+            env=kept | variables,
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
 
     def call(self, *command: object, status: int = 0, timeout: float = 600, **variables: str) -> str:
         """All that it printed."""
@@ -48,8 +54,14 @@ class Machine:
         return output
 
     def config(self, **keys: Any) -> Path:
-        config = {"name": "tiny", "workloads": [{"file": str(ROOT / "configs/models/tiny.yaml")}],
-                  "strategies": ["wfbp"], "device": "cuda", "collective": "nccl", "iterations": {"block": 1, "max": 1}}
+        config = {
+            "name": "tiny",
+            "workloads": [{"file": str(ROOT / "configs/models/tiny.yaml")}],
+            "strategies": ["wfbp"],
+            "device": "cuda",
+            "collective": "nccl",
+            "iterations": {"block": 1, "max": 1},
+        }
         path = self.directory / "config.yaml"
         path.write_text(json.dumps(config | keys))
         return path
@@ -76,8 +88,16 @@ class Machine:
         return {(int(gpu), name) for gpu, name in (line.split(" ", 1) for line in lines)}
 
     def page(self) -> str:
-        self.call(sys.executable, "-m", "mergewise_report", "html", "result.json", "-o", "report.html",
-                  PYTHONPATH=str(ROOT / "reports"))
+        self.call(
+            sys.executable,
+            "-m",
+            "mergewise_report",
+            "html",
+            "result.json",
+            "-o",
+            "report.html",
+            PYTHONPATH=str(ROOT / "reports"),
+        )
         return (self.directory / "report.html").read_text()
 
     def compressors(self) -> list[str]:

@@ -16,10 +16,20 @@ for rank in 0 1; do RANK=$rank WORLD_SIZE=2 SLURMD_NODENAME=n$rank "$@" --rendez
 
 
 def test_every_pair_of_hosts_is_connected_by_nccl_and_no_rate_is_shown(machine):
-    command = (machine.program, "check", "--device", "cuda", "--format", "json",
-               "--rendezvous", f"file:{machine.directory}")
-    ranks = [machine.start(*command, RANK=str(rank), WORLD_SIZE="3", SLURMD_NODENAME=f"n{rank}", PTX_CALLS=".")
-             for rank in range(3)]
+    command = (
+        machine.program,
+        "check",
+        "--device",
+        "cuda",
+        "--format",
+        "json",
+        "--rendezvous",
+        f"file:{machine.directory}",
+    )
+    ranks = [
+        machine.start(*command, RANK=str(rank), WORLD_SIZE="3", SLURMD_NODENAME=f"n{rank}", PTX_CALLS=".")
+        for rank in range(3)
+    ]
     try:
         printed = [rank.communicate(timeout=120) for rank in ranks]
     finally:
@@ -48,8 +58,9 @@ def test_ranks_on_one_gpu_need_mending(machine):
 
 
 def test_a_wrong_sum_fails_the_check_after_the_hosts_were_shown(machine):
-    output = machine.call(machine.program, "check", "--device", "cuda", "--ranks", 2, status=3,
-                          PTX_TROUBLE="wrong_sums@1")
+    output = machine.call(
+        machine.program, "check", "--device", "cuda", "--ranks", 2, status=3, PTX_TROUBLE="wrong_sums@1"
+    )
     assert "2 x Fake GPU" in output and "an all-reduce of 1 from each of 2 ranks gave" in output
     assert "Verdict" not in output
 
@@ -71,7 +82,10 @@ def test_a_run_records_the_transport_and_keeps_the_log_that_the_user_asked_for(m
     environment = machine.result()["environment"]
     assert environment["nccl_transport"] == {"network": "IB", "paths": ["NET", "P2P"]}
     assert [environment["settings"].get(f"NCCL_DEBUG{end}") for end in ("", "_FILE", "_SUBSYS")] == [
-        level, where or None, None]
+        level,
+        where or None,
+        None,
+    ]
 
 
 @pytest.mark.extended
@@ -80,10 +94,25 @@ def test_a_run_records_the_transport_and_keeps_the_log_that_the_user_asked_for(m
 def test_sockets_on_hosts_with_rdma_are_reported(machine, command, network):
     if subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0:
         skip_or_fail("needs root and mount namespaces")
-    own = {"run": [machine.config(ranks=[2]), "--out", "."], "check": [],
-           "calibrate": ["--largest", 4, "--collectives", "all_reduce", "--variants", "back_to_back"]}[command]
-    output = machine.call("unshare", "--mount", "sh", "-c", WITH_RDMA, "sh", machine.program, command, *own,
-                          "--device", "cuda", NCCL_NET=network)
+    own = {
+        "run": [machine.config(ranks=[2]), "--out", "."],
+        "check": [],
+        "calibrate": ["--largest", 4, "--collectives", "all_reduce", "--variants", "back_to_back"],
+    }[command]
+    output = machine.call(
+        "unshare",
+        "--mount",
+        "sh",
+        "-c",
+        WITH_RDMA,
+        "sh",
+        machine.program,
+        command,
+        *own,
+        "--device",
+        "cuda",
+        NCCL_NET=network,
+    )
     said = "NCCL uses TCP sockets on n0 and n1, although there is an RDMA device (mlx5_0): look at NCCL_IB_DISABLE"
     assert "Device: cuda" in output and output.count(said) == (network == "Socket"), output
     if command == "run":
@@ -92,7 +121,17 @@ def test_sockets_on_hosts_with_rdma_are_reported(machine, command, network):
 
 @pytest.mark.extended
 def test_a_hang_of_living_ranks_names_its_usual_causes(machine):
-    output = machine.call(machine.program, "check", "--device", "cuda", "--ranks", 2, "--timeout", "10s", status=3,
-                          PTX_TROUBLE="hanging_launches")
+    output = machine.call(
+        machine.program,
+        "check",
+        "--device",
+        "cuda",
+        "--ranks",
+        2,
+        "--timeout",
+        "10s",
+        status=3,
+        PTX_TROUBLE="hanging_launches",
+    )
     assert all(words in output for words in ("All ranks are alive", "NCCL_P2P_DISABLE", "/dev/shm")), output
     assert "died" not in output and "firewall" not in output

@@ -14,8 +14,12 @@ from processes import ROOT
 
 ONE_JOB = ("--model", "resnet50", "--comm-ratio", 2)
 SIZES = [megabytes * 10**6 for megabytes in (2, 4, 8, 16, 32, 64)]
-SWEEPS = {"horovod": ("cycle_ns", [size // 2 for size in SIZES]), "dear": ("cap_bytes", SIZES),
-          "megatron": ("bucket_size", [size // 4 for size in SIZES]), "fsdp": ("unit_bytes", SIZES)}
+SWEEPS = {
+    "horovod": ("cycle_ns", [size // 2 for size in SIZES]),
+    "dear": ("cap_bytes", SIZES),
+    "megatron": ("bucket_size", [size // 4 for size in SIZES]),
+    "fsdp": ("unit_bytes", SIZES),
+}
 
 
 @pytest.fixture
@@ -25,8 +29,18 @@ def run(version, machine):
 
     def on_gpus(gpus, model, config, *arguments, **variables):
         variables |= clock_variables(BUILD, machine.directory, gpus, model) | OTHER_NCCL
-        output = machine.call(BUILD / "bin/mergewise", "run", config, "--device", "cuda", "--out", ".", *arguments,
-                              timeout=1500, **variables)
+        output = machine.call(
+            BUILD / "bin/mergewise",
+            "run",
+            config,
+            "--device",
+            "cuda",
+            "--out",
+            ".",
+            *arguments,
+            timeout=1500,
+            **variables,
+        )
         result = machine.result()
         assert result["complete"] and "the times are virtual" in output
         assert {(case["status"], case["ranks"]) for case in result["cases"]} == {("ok", gpus)}
@@ -93,9 +107,16 @@ def sweep_of(entry):
     return [{strategy: options | {name: value}} for value in values]
 
 
-@pytest.mark.parametrize(("gpu", "model"), [
-    ("h100", "resnet50"), *(pytest.param(*job, marks=pytest.mark.nightly)
-                            for job in [("h100", "bert_base"), ("t4", "resnet50"), ("t4", "bert_base")])])
+@pytest.mark.parametrize(
+    ("gpu", "model"),
+    [
+        ("h100", "resnet50"),
+        *(
+            pytest.param(*job, marks=pytest.mark.nightly)
+            for job in [("h100", "bert_base"), ("t4", "resnet50"), ("t4", "bert_base")]
+        ),
+    ],
+)
 def test_a_tuned_strategy_is_near_the_best_of_a_measured_sweep(run, machine, gpu, model):
     config = yaml.safe_load((ROOT / "configs/standard.yaml").read_text())
     tuned = [entry for entry in config["strategies"] if sweep_of(entry)]

@@ -6,9 +6,14 @@ import json
 
 def check(machine, status=0, **variables):
     # ctest runs all of the test programs' cases.
-    output = machine.call(machine.program.parents[1] / "gpu_check.sh", status=status, PTX_CALLS=".",
-                          MERGEWISE_CUDA_TORCH_PYTHON="no-python",
-                          GTEST_FILTER="*Facts:*Awkward*/onebit_residual", **variables)
+    output = machine.call(
+        machine.program.parents[1] / "gpu_check.sh",
+        status=status,
+        PTX_CALLS=".",
+        MERGEWISE_CUDA_TORCH_PYTHON="no-python",
+        GTEST_FILTER="*Facts:*Awkward*/onebit_residual",
+        **variables,
+    )
     document = json.loads((machine.directory / "gpu_check.json").read_text())
     assert document["pretended"] and document["screen"] in output
     return document["screen"], {step["name"]: step for step in document["steps"]}

@@ -9,9 +9,17 @@ from processes import end
 CUDA = ("--device", "cuda")
 
 
-@pytest.mark.parametrize(("command", "status"), [
-    (("run", "one_gpu"), 2), (("calibrate", *CUDA), 2), (("recommend", "--model", "resnet18", "--batch", 1, *CUDA), 2),
-    (("check", *CUDA, "--ranks", 2), 3), (("selftest", "--only", "streams"), 3)], ids=str)
+@pytest.mark.parametrize(
+    ("command", "status"),
+    [
+        (("run", "one_gpu"), 2),
+        (("calibrate", *CUDA), 2),
+        (("recommend", "--model", "resnet18", "--batch", 1, *CUDA), 2),
+        (("check", *CUDA, "--ranks", 2), 3),
+        (("selftest", "--only", "streams"), 3),
+    ],
+    ids=str,
+)
 def test_every_command_names_blocking_launches(machine, command, status):
     output = machine.call(machine.program, *command, status=status, CUDA_LAUNCH_BLOCKING="1", PTX_GPUS="2")
     assert "CUDA_LAUNCH_BLOCKING=1" in output
@@ -22,13 +30,22 @@ def test_a_variable_that_a_training_may_have_gets_a_warning(machine):
     assert output.count("Warning: CUDA_DEVICE_MAX_CONNECTIONS=1") == 1 and "BLOCKING" not in output
 
 
-@pytest.mark.parametrize(("nccl", "setting", "key"), [
-    ({"max_ctas": 4}, "NCCL_MIN_NCHANNELS=32", "max_ctas"), ({"max_ctas": 4}, "NCCL_MAX_CTAS=2", "max_ctas"),
-    ({"min_ctas": 8}, "NCCL_MAX_NRINGS=4", "min_ctas"), ({"max_ctas": 4}, "NCCL_MIN_P2P_NCHANNELS=8", "max_ctas"),
-    ({"max_ctas": 4}, "NCCL_SYM_CTAS=16", "max_ctas"), ({"min_ctas": 8}, "NCCL_SYM_CTAS=4", "min_ctas"),
-    ({"register_buffers": True, "cta_policy": "zero"}, "NCCL_CTA_POLICY=0", "cta_policy"),
-    ({"max_ctas": 4}, "NCCL_MIN_NCHANNELS=4", None), ({"max_ctas": 4}, "NCCL_MAX_CTAS=4", None),
-    ({"max_ctas": 4}, "#NCCL_MAX_CTAS=8", None), ({}, "NCCL_MIN_NCHANNELS=32", None)])
+@pytest.mark.parametrize(
+    ("nccl", "setting", "key"),
+    [
+        ({"max_ctas": 4}, "NCCL_MIN_NCHANNELS=32", "max_ctas"),
+        ({"max_ctas": 4}, "NCCL_MAX_CTAS=2", "max_ctas"),
+        ({"min_ctas": 8}, "NCCL_MAX_NRINGS=4", "min_ctas"),
+        ({"max_ctas": 4}, "NCCL_MIN_P2P_NCHANNELS=8", "max_ctas"),
+        ({"max_ctas": 4}, "NCCL_SYM_CTAS=16", "max_ctas"),
+        ({"min_ctas": 8}, "NCCL_SYM_CTAS=4", "min_ctas"),
+        ({"register_buffers": True, "cta_policy": "zero"}, "NCCL_CTA_POLICY=0", "cta_policy"),
+        ({"max_ctas": 4}, "NCCL_MIN_NCHANNELS=4", None),
+        ({"max_ctas": 4}, "NCCL_MAX_CTAS=4", None),
+        ({"max_ctas": 4}, "#NCCL_MAX_CTAS=8", None),
+        ({}, "NCCL_MIN_NCHANNELS=32", None),
+    ],
+)
 def test_a_setting_that_nccl_conf_contradicts_is_rejected(machine, nccl, setting, key):
     (machine.directory / "nccl.conf").write_text(setting + "\r\n")
     output = machine.run("--dry-run", ranks=[2], nccl=nccl, status=2 if key else 0, NCCL_CONF_FILE="nccl.conf")
@@ -37,8 +54,16 @@ def test_a_setting_that_nccl_conf_contradicts_is_rejected(machine, nccl, setting
 
 def test_the_strategies_that_an_algorithm_leaves_keep_their_scores(machine):
     model = machine.directory / "model.json"
-    model.write_text(json.dumps({"schema": "mergewise/model/1", "name": "two", "forward_ns": 1e5, "tensors": [
-        {"name": name, "bytes": 400, "backward_ns": 1e5} for name in "ab"]}))
+    model.write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/model/1",
+                "name": "two",
+                "forward_ns": 1e5,
+                "tensors": [{"name": name, "bytes": 400, "backward_ns": 1e5} for name in "ab"],
+            }
+        )
+    )
     machine.run(ranks=[2, 3], workloads=[{"file": str(model)}], strategies=["ddp", "wfbp", "dear"], NCCL_ALGO="Tree")
     assert machine.verified() == {("ddp", "none"), ("wfbp", "none")}
     assert all("NCCL_ALGO=Tree" in case["reason"] for case in machine.result()["cases"] if case["strategy"] == "dear")
@@ -51,11 +76,24 @@ def test_tf32_is_rejected_where_a_variable_turns_it_off(machine):
 
 def test_check_prints_differences_before_nccl_hangs(machine):
     (machine.directory / "nccl.conf").write_text("NCCL_PROTO=LL\n")
-    command = (machine.program, "check", *CUDA, "--timeout", "3s", "--rendezvous", f"file:{machine.directory}",
-               "--address", "127.0.0.1")
+    command = (
+        machine.program,
+        "check",
+        *CUDA,
+        "--timeout",
+        "3s",
+        "--rendezvous",
+        f"file:{machine.directory}",
+        "--address",
+        "127.0.0.1",
+    )
     variables = [{}, {"NCCL_CONF_FILE": "nccl.conf", "PTX_NCCL_VERSION": "22501"}]
-    ranks = [machine.start(*command, RANK=str(rank), WORLD_SIZE="2", SLURMD_NODENAME=f"n{rank}",
-                           PTX_TROUBLE="hanging_launches", **own) for rank, own in enumerate(variables)]
+    ranks = [
+        machine.start(
+            *command, RANK=str(rank), WORLD_SIZE="2", SLURMD_NODENAME=f"n{rank}", PTX_TROUBLE="hanging_launches", **own
+        )
+        for rank, own in enumerate(variables)
+    ]
     try:
         output, _ = ranks[0].communicate(timeout=60)
     finally:

@@ -8,11 +8,24 @@ import pytest
 
 ELEMENTS = 1 << 18
 LAUNCH_NS = 3000
-OPTIONS = ["fp16,memory=residual", "topk,memory=none", "topk,density=0.1", "dgc,density=0.1", "dgc,clip=1",
-           "randk,density=0.1,memory=residual", "randk,density=0.1,indices=sent", "qsgd,memory=residual",
-           "qsgd,bucket=0", "qsgd,bucket=2048,memory=residual",
-           "qsgd,bucket=8192", "onebit,scale=group", "terngrad,memory=residual",
-           "topk,entries=compact", "topk,density=0.1,entries=compact", "topk,density=0.1,entries=compact,memory=none"]
+OPTIONS = [
+    "fp16,memory=residual",
+    "topk,memory=none",
+    "topk,density=0.1",
+    "dgc,density=0.1",
+    "dgc,clip=1",
+    "randk,density=0.1,memory=residual",
+    "randk,density=0.1,indices=sent",
+    "qsgd,memory=residual",
+    "qsgd,bucket=0",
+    "qsgd,bucket=2048,memory=residual",
+    "qsgd,bucket=8192",
+    "onebit,scale=group",
+    "terngrad,memory=residual",
+    "topk,entries=compact",
+    "topk,density=0.1,entries=compact",
+    "topk,density=0.1,entries=compact,memory=none",
+]
 
 
 def line_at(cost, size):
@@ -27,9 +40,19 @@ def line_at(cost, size):
 def modeled_and_counted(machine, compressors, ranks, elements):
     """For each compressor and direction: its name, its modeled line, and its counts."""
     # One byte takes one nanosecond.
-    (machine.directory / "unit.yaml").write_text(json.dumps({
-        "schema": "mergewise/accelerator/1", "name": "unit", "arithmetic": "fp32", "peak_flops": 1e12,
-        "flops_fraction": 1, "memory_bytes_per_s": 2e9, "bandwidth_fraction": 0.5}))
+    (machine.directory / "unit.yaml").write_text(
+        json.dumps(
+            {
+                "schema": "mergewise/accelerator/1",
+                "name": "unit",
+                "arithmetic": "fp32",
+                "peak_flops": 1e12,
+                "flops_fraction": 1,
+                "memory_bytes_per_s": 2e9,
+                "bandwidth_fraction": 0.5,
+            }
+        )
+    )
     config = machine.config(clusters=["ethernet_10g"], ranks=ranks, accelerators=["unit.yaml"], compressors=["topk"])
     machine.call(machine.program, "simulate", config, "--out", ".", *(f"--compressor={name}" for name in compressors))
     result = machine.result()
@@ -41,8 +64,9 @@ def modeled_and_counted(machine, compressors, ranks, elements):
             yield name, line_at(cost, 4 * elements), counts[f"{name},ranks={ranks}", direction]
 
 
-@pytest.mark.parametrize(("ranks", "options"), [
-    (9, []), *(pytest.param(ranks, OPTIONS, marks=pytest.mark.nightly) for ranks in (1, 4))])
+@pytest.mark.parametrize(
+    ("ranks", "options"), [(9, []), *(pytest.param(ranks, OPTIONS, marks=pytest.mark.nightly) for ranks in (1, 4))]
+)
 def test_modeled_costs_are_the_counted_launches_and_bytes(machine, ranks, options):
     compressors = [name for name in machine.compressors() if name != "none"] + options
     for name, (start, slope), count in modeled_and_counted(machine, compressors, ranks, ELEMENTS):

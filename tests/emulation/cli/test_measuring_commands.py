@@ -8,11 +8,15 @@ import pytest
 from processes import ROOT
 
 TINY = ROOT / "configs/models/tiny.yaml"
-COMMANDS = pytest.mark.parametrize("command", [
-    ["run", "config.yaml"],
-    ["calibrate", "--largest", 4, "--collectives", "all_reduce", "--variants", "isolated"],
-    ["check", "--ranks", 1],
-], ids=lambda command: command[0])
+COMMANDS = pytest.mark.parametrize(
+    "command",
+    [
+        ["run", "config.yaml"],
+        ["calibrate", "--largest", 4, "--collectives", "all_reduce", "--variants", "isolated"],
+        ["check", "--ranks", 1],
+    ],
+    ids=lambda command: command[0],
+)
 RECOMMEND = ["recommend", "--file", TINY, "--out", ".", "--budget", "20s"]
 NOTE = "this measures CPUs with Gloo, although this host has 3 GPUs: --device cuda measures GPUs\n"
 ON_GPUS = r"Device: cuda \(Fake GPU.* on rank 0\); collective library: NCCL"
@@ -52,7 +56,13 @@ def test_the_json_of_recommend_has_no_verdict_either(machine):
     said = machine.call(machine.program, *RECOMMEND, "--device", "cuda", "--format", "json", PTX_RACES="0")
     verdict, _ = json.JSONDecoder().raw_decode(said)
     assert [verdict[key] for key in ("device", "collective", "verdict", "plan", "profile", "trust_for_a_cluster")] == [
-        "cuda", "nccl", "unknown", None, None, False]
+        "cuda",
+        "nccl",
+        "unknown",
+        None,
+        None,
+        False,
+    ]
 
 
 def test_ranks_all_takes_every_gpu(machine):

@@ -19,21 +19,40 @@ def v100(machine: Any) -> dict[str, str]:
     return {"PTX_CAPABILITY": "70"}
 
 
-@pytest.mark.parametrize(("compute", "variables", "precision", "note"), [
-    (GEMM, {}, "tf32", "the GEMMs run in TF32"),
-    (GEMM, {"NVIDIA_TF32_OVERRIDE": "0"}, "fp32", "the GEMMs run in fp32, because NVIDIA_TF32_OVERRIDE is 0"),
-    (GEMM | {"precision": "fp32"}, {}, "fp32", ""),
-    ({"mode": "timed"}, {}, "fp32", "")])
-def test_gemms_use_tf32_unless_the_user_says_otherwise(machine: Any, compute: dict[str, str], variables: dict[str, str],
-                                                       precision: str, note: str) -> None:
+@pytest.mark.parametrize(
+    ("compute", "variables", "precision", "note"),
+    [
+        (GEMM, {}, "tf32", "the GEMMs run in TF32"),
+        (GEMM, {"NVIDIA_TF32_OVERRIDE": "0"}, "fp32", "the GEMMs run in fp32, because NVIDIA_TF32_OVERRIDE is 0"),
+        (GEMM | {"precision": "fp32"}, {}, "fp32", ""),
+        ({"mode": "timed"}, {}, "fp32", ""),
+    ],
+)
+def test_gemms_use_tf32_unless_the_user_says_otherwise(
+    machine: Any, compute: dict[str, str], variables: dict[str, str], precision: str, note: str
+) -> None:
     said = machine.run(compute=compute, **variables)
     assert note in said and said.count("the GEMMs run") == bool(note)
     assert machine.result()["config"]["compute"]["precision"] == precision
 
 
 def test_calibrate_has_the_precision_and_priority_of_cluster(machine: Any) -> None:
-    command = (machine.program, "calibrate", "--device", "cuda", "--ranks", 2, "--largest", 4, "--collectives",
-               "all_reduce", "--variants", "isolated", "--file", ROOT / "configs/models/tiny.yaml")
+    command = (
+        machine.program,
+        "calibrate",
+        "--device",
+        "cuda",
+        "--ranks",
+        2,
+        "--largest",
+        4,
+        "--collectives",
+        "all_reduce",
+        "--variants",
+        "isolated",
+        "--file",
+        ROOT / "configs/models/tiny.yaml",
+    )
     said = machine.call(*command)
     assert "bf16" in said and said.count("--arithmetic chooses") == said.count("equal priority") == 1
     assert "bf16" not in machine.call(*command, "--arithmetic", "tf32")

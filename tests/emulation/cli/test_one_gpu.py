@@ -16,11 +16,19 @@ WAYS = pytest.mark.parametrize(("mode", "order"), [("timed", "forward"), ("gemm"
 @WAYS
 def test_every_strategy_is_verified_with_every_compressor(machine, mode, order):
     compressors = machine.compressors()
-    machine.run(strategies=sorted(REPLAYABLE), compressors=compressors, link=LINK, nccl={"max_ctas": 1},
-                compute={"mode": mode}, PTX_ORDER=order)
+    machine.run(
+        strategies=sorted(REPLAYABLE),
+        compressors=compressors,
+        link=LINK,
+        nccl={"max_ctas": 1},
+        compute={"mode": mode},
+        PTX_ORDER=order,
+    )
     # The plans that overlap with the next forward pass take uncompressed gradients.
-    assert machine.verified() >= {*product(REPLAYABLE, ["none"]),
-                                  *product(REPLAYABLE - {"dear", "priority", "deferred_gather"}, compressors)}
+    assert machine.verified() >= {
+        *product(REPLAYABLE, ["none"]),
+        *product(REPLAYABLE - {"dear", "priority", "deferred_gather"}, compressors),
+    }
 
 
 def test_every_compressor_is_verified(machine):
@@ -31,8 +39,14 @@ def test_every_compressor_is_verified(machine):
 
 @WAYS
 def test_every_strategy_is_verified_as_a_graph(machine, mode, order):
-    machine.run(strategies=sorted(REPLAYABLE), link=LINK, nccl={"max_ctas": 2}, compute={"mode": mode}, graphs=True,
-                PTX_ORDER=order)
+    machine.run(
+        strategies=sorted(REPLAYABLE),
+        link=LINK,
+        nccl={"max_ctas": 2},
+        compute={"mode": mode},
+        graphs=True,
+        PTX_ORDER=order,
+    )
     assert machine.verified() == set(product(REPLAYABLE, ["none"]))
     assert all(case["launches"] for case in machine.result()["cases"])
 
@@ -43,8 +57,13 @@ def test_real_work_runs_in_bf16_with_copied_buffers(machine):
 
 
 def test_the_table_of_counts_has_bytes_and_sectors_of_each_compressor(machine):
-    table = machine.call(sys.executable, ROOT / "tests/emulation/ptx/count.py", 8192,
-                         "--program", machine.program.parents[2] / "bin/ptx_count")
+    table = machine.call(
+        sys.executable,
+        ROOT / "tests/emulation/ptx/count.py",
+        8192,
+        "--program",
+        machine.program.parents[2] / "bin/ptx_count",
+    )
     head, _, *lines = (line.strip("| ").split(" | ") for line in table.splitlines())
     rows = {(line[0], line[1]): dict(zip(head, line, strict=True)) for line in lines}
     both_ways = product(set(machine.compressors()) - {"none"}, ["compress", "decompress"])

@@ -45,25 +45,33 @@ def test_a_sweep_goes_with_several_numbers_of_ranks(machine, keys):
     assert ("compressed messages" in cases[1].get("not_used", "")) == ("compressors" in keys)
 
 
-@pytest.mark.parametrize(("variables", "reason"), [
-    ({"PTX_TROUBLE": "no_registration", "PTX_NCCL_VERSION": "22809"}, "NCCL gave no window"),
-    ({"PTX_TROUBLE": "no_registration", "PTX_NCCL_VERSION": "23007"}, "NCCL gave no window"),
-    ({"PTX_TROUBLE": "no_registration", "NCCL_WIN_ENABLE": "0"}, "NCCL_WIN_ENABLE is 0"),
-    ({"PTX_TROUBLE": "refused_buffers"}, "NCCL rejected the buffer: the fake's last error")])
+@pytest.mark.parametrize(
+    ("variables", "reason"),
+    [
+        ({"PTX_TROUBLE": "no_registration", "PTX_NCCL_VERSION": "22809"}, "NCCL gave no window"),
+        ({"PTX_TROUBLE": "no_registration", "PTX_NCCL_VERSION": "23007"}, "NCCL gave no window"),
+        ({"PTX_TROUBLE": "no_registration", "NCCL_WIN_ENABLE": "0"}, "NCCL_WIN_ENABLE is 0"),
+        ({"PTX_TROUBLE": "refused_buffers"}, "NCCL rejected the buffer: the fake's last error"),
+    ],
+)
 def test_a_registration_without_effect_says_why(machine, variables, reason):
     for keys in ({"nccl": {"register_buffers": True}}, {"nccl_sweep": [{"register_buffers": True}]}):
         output = machine.run(ranks=[2], NCCL_LOCAL_REGISTER="0", **keys, **variables)
         assert output.count(f"register_buffers not used because {reason}") == 1
 
 
-@pytest.mark.parametrize(("keywords", "message"), [
-    ({"nccl_sweep": [{"max_ctas": 2}], "NCCL_MAX_CTAS": "8"}, "NCCL_MAX_CTAS would override"),
-    ({"nccl_sweep": [{"max_ctas": 2}, {"cta_policy": "zero"}]}, "in setting 2 of 'nccl_sweep'"),
-    ({"nccl_sweep": [{"max_ctas": 2}], "NCCL_MIN_NCHANNELS": "8"}, "NCCL_MIN_NCHANNELS would override"),
-    ({"nccl_sweep": [{"max_ctas": 2}] * 2}, "already given"),
-    ({"nccl_sweep": [{"min_ctas": 4}], "nccl": {"max_ctas": 2}}, "smaller than min_ctas"),
-    ({"nccl_sweep": [{}]}, "measured anyway"),
-    ({"nccl_sweep": [{"max_ctas": ctas} for ctas in range(1, 34)]}, "at most 32")])
+@pytest.mark.parametrize(
+    ("keywords", "message"),
+    [
+        ({"nccl_sweep": [{"max_ctas": 2}], "NCCL_MAX_CTAS": "8"}, "NCCL_MAX_CTAS would override"),
+        ({"nccl_sweep": [{"max_ctas": 2}, {"cta_policy": "zero"}]}, "in setting 2 of 'nccl_sweep'"),
+        ({"nccl_sweep": [{"max_ctas": 2}], "NCCL_MIN_NCHANNELS": "8"}, "NCCL_MIN_NCHANNELS would override"),
+        ({"nccl_sweep": [{"max_ctas": 2}] * 2}, "already given"),
+        ({"nccl_sweep": [{"min_ctas": 4}], "nccl": {"max_ctas": 2}}, "smaller than min_ctas"),
+        ({"nccl_sweep": [{}]}, "measured anyway"),
+        ({"nccl_sweep": [{"max_ctas": ctas} for ctas in range(1, 34)]}, "at most 32"),
+    ],
+)
 def test_a_sweep_that_would_mislead_is_rejected(machine, keywords, message):
     assert message in machine.run(status=2, **keywords)
 

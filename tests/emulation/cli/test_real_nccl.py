@@ -25,18 +25,29 @@ class HollowMachine:
         self.machine, self.directory = machine, machine.directory
         machine.program = BUILD / "bin/mergewise"
         # Three of these sizes are no multiple of any number of ranks.
-        tensors = [{"name": f"layer{index}.weight", "bytes": size, "backward_ns": 2e5, "forward_ns": 3e5}
-                   for index, size in enumerate([4004, 32 << 20, 1200004, 52, 2 << 20])]
+        tensors = [
+            {"name": f"layer{index}.weight", "bytes": size, "backward_ns": 2e5, "forward_ns": 3e5}
+            for index, size in enumerate([4004, 32 << 20, 1200004, 52, 2 << 20])
+        ]
         model = {"name": "small", "forward_ns": 1.5e6, "tensors": tensors}
         (self.directory / "model.json").write_text(json.dumps({"schema": "mergewise/model/1", **model}))
-        (self.directory / "profile.json").write_text(json.dumps({
-            "schema": "mergewise/profile/1", **model,
-            **dict.fromkeys(("all_reduce", "all_gather", "all_to_all", "reduce_scatter"), COST),
-            "compressors": {name: {"compress": COST, "decompress": COST} for name in ("int8", "topk")}}))
+        (self.directory / "profile.json").write_text(
+            json.dumps(
+                {
+                    "schema": "mergewise/profile/1",
+                    **model,
+                    **dict.fromkeys(("all_reduce", "all_gather", "all_to_all", "reduce_scatter"), COST),
+                    "compressors": {name: {"compress": COST, "decompress": COST} for name in ("int8", "topk")},
+                }
+            )
+        )
 
     def variables(self, gpus, nvswitch=False):
-        return gpu_variables(BUILD, self.directory, gpus, 90 if nvswitch else 89) | OTHER_NCCL | {
-            "NCCL_CHECK_POINTERS": "1", "HOLLOW_CALLS": "."}
+        return (
+            gpu_variables(BUILD, self.directory, gpus, 90 if nvswitch else 89)
+            | OTHER_NCCL
+            | {"NCCL_CHECK_POINTERS": "1", "HOLLOW_CALLS": "."}
+        )
 
     def run(self, *arguments, gpus=2, nvswitch=False, **keys):
         defaults = {"ranks": [gpus], "workloads": [{"profile": "profile.json"}], "search": "model"}
@@ -67,8 +78,9 @@ def check_ranks_agree(calls):
     for rank, own in enumerate(calls):
         assert collectives[rank] == collectives[0], f"rank {rank} issued other collectives than rank 0"
         for peer, other in enumerate(calls):
-            assert ([call[1:3] for call in own if call[0] == "ncclSend" and call[3] == peer]
-                    == [call[1:3] for call in other if call[0] == "ncclRecv" and call[3] == rank]), (rank, peer)
+            assert [call[1:3] for call in own if call[0] == "ncclSend" and call[3] == peer] == [
+                call[1:3] for call in other if call[0] == "ncclRecv" and call[3] == rank
+            ], (rank, peer)
 
 
 @pytest.fixture
@@ -98,10 +110,15 @@ def test_compressed_gradients_are_exchanged(hollow):
     assert hollow.names() >= {"ncclAllGather", "ncclSend", "ncclRecv"}
 
 
-@pytest.mark.parametrize(("nccl", "halves"), [
-    ({"uneven_shards": "padded"}, {"ncclReduceScatter", "ncclAllGather"}),
-    ({"uneven_shards": "grouped"}, {"ncclReduce", "ncclBroadcast"}),
-    ({"merge": "group_call"}, {"ncclReduce", "ncclBroadcast"})], ids=str)
+@pytest.mark.parametrize(
+    ("nccl", "halves"),
+    [
+        ({"uneven_shards": "padded"}, {"ncclReduceScatter", "ncclAllGather"}),
+        ({"uneven_shards": "grouped"}, {"ncclReduce", "ncclBroadcast"}),
+        ({"merge": "group_call"}, {"ncclReduce", "ncclBroadcast"}),
+    ],
+    ids=str,
+)
 def test_uneven_shards_are_sent_as_the_config_says(hollow, nccl, halves):
     hollow.run(gpus=3, strategies=["dear"], nccl=nccl)
     assert hollow.names() >= halves and ("ncclReduce" in hollow.names()) == ("ncclReduce" in halves)
@@ -149,8 +166,13 @@ def test_a_slowed_link_waits_behind_the_real_collective(hollow):
 
 @pytest.mark.parametrize(("nvswitch", "keys"), [(False, {}), (True, {}), (True, {"graphs": True})], ids=str)
 def test_a_wait_holds_two_blocks_whatever_its_collective_takes(hollow, nvswitch, keys):
-    hollow.run(workloads=[{"file": "model.json", "comm_ratio": 1}], strategies=["wfbp"], min_backward="50ms",
-               nvswitch=nvswitch, **keys)
+    hollow.run(
+        workloads=[{"file": "model.json", "comm_ratio": 1}],
+        strategies=["wfbp"],
+        min_backward="50ms",
+        nvswitch=nvswitch,
+        **keys,
+    )
     launches = [call for call in hollow.calls(0) if call[0] in ("launch", "wait")]
     blocks = {(before[1], call[1]) for before, call in itertools.pairwise(launches) if call[0] == "wait"}
     assert len(blocks) > 1, "small collectives take fewer blocks"
@@ -174,8 +196,9 @@ def test_nvidias_recipe_takes_only_the_links_kernel_for_communication(version):
 
 def test_a_killed_rank_is_named_and_what_was_measured_is_kept(hollow):
     machine = hollow.machine
-    config = machine.config(ranks=[3], workloads=[{"profile": "profile.json"}],
-                            iterations={"block": 2, "max": 100000, "target": 1e-9})
+    config = machine.config(
+        ranks=[3], workloads=[{"profile": "profile.json"}], iterations={"block": 2, "max": 100000, "target": 1e-9}
+    )
     process = machine.start(machine.program, "run", config, "--out", ".", **hollow.variables(3))
     lines_until(process, "measuring")
     kill_a_rank(process, 3, 1)
@@ -188,18 +211,29 @@ def test_the_log_and_the_profiler_are_read_as_nccl_writes_them(hollow, version, 
     environment = hollow.machine.result()["environment"]
     assert environment["gpu"]["libraries"]["nccl"] == ".".join(map(str, version)) and "NCCL INFO" not in output
     assert environment["nccl_transport"] == {"network": "Socket", "paths": [path]}
-    chosen = {(choice["count"], choice["type"], choice["algorithm"], choice["protocol"], choice["ranks"])
-              for choice in environment["nccl_choices"] if choice["collective"] == "AllReduce"}
+    chosen = {
+        (choice["count"], choice["type"], choice["algorithm"], choice["protocol"], choice["ranks"])
+        for choice in environment["nccl_choices"]
+        if choice["collective"] == "AllReduce"
+    }
     largest = max(call[1] for call in hollow.calls(0) if call[0] == "ncclAllReduce")
     assert ((largest, "ncclFloat32", "RING", "SIMPLE", 2) in chosen) if version >= (2, 28) else not chosen
 
 
 @pytest.mark.parametrize("workload", [{"profile": "profile.json"}, {"file": "model.json"}], ids=str)
 def test_an_algorithm_without_halves_skips_only_their_cases(hollow, version, workload):
-    hollow.run(workloads=[workload], strategies=STRATEGIES, compressors=["none", "topk"], NCCL_ALGO="Tree",
-               strategies_by_compressor={"topk": ["ddp"]})
-    skipped = {(case["strategy"], case["compressor"] != "none"): case["reason"]
-               for case in hollow.cases() if case["status"] != "ok"}
+    hollow.run(
+        workloads=[workload],
+        strategies=STRATEGIES,
+        compressors=["none", "topk"],
+        NCCL_ALGO="Tree",
+        strategies_by_compressor={"topk": ["ddp"]},
+    )
+    skipped = {
+        (case["strategy"], case["compressor"] != "none"): case["reason"]
+        for case in hollow.cases()
+        if case["status"] != "ok"
+    }
     # An older NCCL falls back to the ring.
     assert set(skipped) == ({*((name, False) for name in HALVES), ("ddp", True)} if version >= (2, 24) else set())
     assert all("NCCL_ALGO=Tree leaves NCCL no algorithm" in reason for reason in skipped.values())
@@ -216,8 +250,9 @@ def test_a_small_shared_memory_gets_the_flag_of_a_container(hollow):
         skip_or_fail("a /dev/shm of its own needs root and mount namespaces")
     machine = hollow.machine
     config = machine.config(ranks=[2], workloads=[{"profile": "profile.json"}])
-    output = machine.call(*private, machine.program, "run", config, status=3, NCCL_CUMEM_HOST_ENABLE="0",
-                          **hollow.variables(2))
+    output = machine.call(
+        *private, machine.program, "run", config, status=3, NCCL_CUMEM_HOST_ENABLE="0", **hollow.variables(2)
+    )
     assert "--shm-size" in output
 
 

@@ -11,17 +11,35 @@ WITHOUT_CONTEXT = {"cudaGetDeviceCount", "cudaGetDeviceProperties", "cudaSetDevi
 
 
 def test_no_thread_of_a_rank_touches_another_gpu_while_it_calibrates_or_closes(machine):
-    output = machine.call(machine.program, "calibrate", "--device", "cuda", "--ranks", 2, "--largest", 4,
-                          "--collectives", "all_reduce", "--variants", "beside_compute", "--out", "profile.json",
-                          "--file", ROOT / "configs/models/tiny.yaml", PTX_CALLS=".", PTX_RACES="0")
+    output = machine.call(
+        machine.program,
+        "calibrate",
+        "--device",
+        "cuda",
+        "--ranks",
+        2,
+        "--largest",
+        4,
+        "--collectives",
+        "all_reduce",
+        "--variants",
+        "beside_compute",
+        "--out",
+        "profile.json",
+        "--file",
+        ROOT / "configs/models/tiny.yaml",
+        PTX_CALLS=".",
+        PTX_RACES="0",
+    )
     assert {name for gpu, name in machine.calls(1) if gpu != 1} - WITHOUT_CONTEXT == set()
     assert {(1, "cudaEventSynchronize"), (1, "cublasGemmEx"), (1, "ncclCommDestroy")} <= machine.calls(1)
     assert "emulated GPUs" in output and "Gbit/s" not in output
     assert not (machine.directory / "profile.json").exists()
 
 
-@pytest.mark.parametrize(("ranks", "variables", "expected"), [
-    (1, {}, "=lo"), (2, {}, "=lo"), (2, {"NCCL_SOCKET_IFNAME": "own"}, "own")])
+@pytest.mark.parametrize(
+    ("ranks", "variables", "expected"), [(1, {}, "=lo"), (2, {}, "=lo"), (2, {"NCCL_SOCKET_IFNAME": "own"}, "own")]
+)
 def test_the_interface_reaches_nccl_unless_the_user_named_one_for_it(machine, ranks, variables, expected):
     machine.run("--interface", "lo", ranks=[ranks], PTX_CALLS=".", **variables)
     assert machine.result()["environment"]["settings"]["NCCL_SOCKET_IFNAME"] == expected
@@ -56,6 +74,7 @@ def test_an_old_nccl_is_named_once_with_its_version_and_place(machine):
 
 @pytest.mark.parametrize(("version", "enabled"), [("22907", "1"), ("23000", "0")])
 def test_ranks_share_a_gpu_only_where_nccl_can_and_is_told_to(machine, version, enabled):
-    output = machine.run(ranks=[2], status=3, PTX_GPUS="1", PTX_NCCL_VERSION=version,
-                         NCCL_MULTI_RANK_GPU_ENABLE=enabled)
+    output = machine.run(
+        ranks=[2], status=3, PTX_GPUS="1", PTX_NCCL_VERSION=version, NCCL_MULTI_RANK_GPU_ENABLE=enabled
+    )
     assert "ranks 0, 1 use the same GPU" in output

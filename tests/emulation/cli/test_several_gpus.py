@@ -14,11 +14,15 @@ from strategy_ids import REPLAYABLE
 ENDLESS = {"block": 2, "max": 100000, "target": 1e-9}
 
 
-@pytest.mark.parametrize("keys", [
-    {"compute": {"mode": "gemm"}},
-    {"graphs": True, "nccl": {"register_buffers": True, "uneven_shards": "padded"}},
-    {"nccl": {"merge": "group_call"}},
-], ids=["real GEMMs", "graphs", "group calls"])
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"compute": {"mode": "gemm"}},
+        {"graphs": True, "nccl": {"register_buffers": True, "uneven_shards": "padded"}},
+        {"nccl": {"merge": "group_call"}},
+    ],
+    ids=["real GEMMs", "graphs", "group calls"],
+)
 def test_four_ranks_replay_every_strategy(machine, keys):
     order = 'ordered=echo \'{"groups": [1, 3, 5], "order": [1, 2, 0]}\''
     machine.run("--ranks", 4, "--strategy-command", order, ranks=[4], strategies=sorted(REPLAYABLE), **keys)
@@ -34,10 +38,13 @@ def test_three_ranks_exchange_every_compressors_messages(machine):
     assert machine.verified() == set(product(["wfbp", "single"], compressors))
 
 
-@pytest.mark.parametrize(("dtype", "keys"), [
-    ("bf16", {"nccl": {"merge": "group_call"}}),
-    ("fp16", {"graphs": True, "nccl": {"uneven_shards": "padded"}}),
-])
+@pytest.mark.parametrize(
+    ("dtype", "keys"),
+    [
+        ("bf16", {"nccl": {"merge": "group_call"}}),
+        ("fp16", {"graphs": True, "nccl": {"uneven_shards": "padded"}}),
+    ],
+)
 def test_three_ranks_reduce_gradients_of_16_bits(machine, dtype, keys):
     machine.run(ranks=[3], strategies=["wfbp", "dear"], grad_dtype=dtype, **keys)
     assert machine.verified() == {("wfbp", "none"), ("dear", "none")}
@@ -87,14 +94,29 @@ def test_ranks_with_different_plans_are_told_by_their_hashes(machine):
     ranks = []
     # Ranks with different configs do not even meet. These differ only in the costs that their plans are made from.
     for rank, start_up_ns in enumerate([1, 1e9]):
-        profile = {"schema": "mergewise/profile/1", "name": "two", "forward_ns": 1000,
-                   "tensors": [{"name": name, "bytes": 400, "backward_ns": 1000} for name in "ab"],
-                   "all_reduce": {"model": "linear", "a_ns": start_up_ns, "b_ns_per_byte": 1}}
+        profile = {
+            "schema": "mergewise/profile/1",
+            "name": "two",
+            "forward_ns": 1000,
+            "tensors": [{"name": name, "bytes": 400, "backward_ns": 1000} for name in "ab"],
+            "all_reduce": {"model": "linear", "a_ns": start_up_ns, "b_ns_per_byte": 1},
+        }
         (machine.directory / f"{rank}.json").write_text(json.dumps(profile))
         config = machine.config(ranks=[2], strategies=["mg_wfbp"], workloads=[{"profile": f"{rank}.json"}])
         config = config.rename(machine.directory / f"{rank}.yaml")
-        ranks.append(machine.start(machine.program, "run", config, "--rendezvous", f"file:{machine.directory}",
-                                   "--address", "127.0.0.1", RANK=str(rank), WORLD_SIZE="2"))
+        ranks.append(
+            machine.start(
+                machine.program,
+                "run",
+                config,
+                "--rendezvous",
+                f"file:{machine.directory}",
+                "--address",
+                "127.0.0.1",
+                RANK=str(rank),
+                WORLD_SIZE="2",
+            )
+        )
     for status, errors in [end(process, 60) for process in ranks]:
         assert status == 3 and re.search("rank 1 .*plan", errors), errors
 
@@ -117,8 +139,16 @@ def test_a_stalled_rank_is_named(machine):
 
 @pytest.mark.parametrize(("arguments", "ranks"), [([], 3), (["--ranks", 2], 2)])
 def test_device_cuda_moves_a_config_to_the_gpus_that_are_there(machine, arguments, ranks):
-    said = machine.run("--device", "cuda", *arguments, device="cpu", collective="gloo", ranks=[4],
-                       link={"a_us": 1000, "gbps": 1}, PTX_GPUS="3")
+    said = machine.run(
+        "--device",
+        "cuda",
+        *arguments,
+        device="cpu",
+        collective="gloo",
+        ranks=[4],
+        link={"a_us": 1000, "gbps": 1},
+        PTX_GPUS="3",
+    )
     assert said.count(f"measuring on {ranks} GPUs with NCCL, without the emulated link") == 1
     (case,) = machine.result()["cases"]
     assert (case["ranks"], case["link"], case["verified"]) == (ranks, None, True)
@@ -138,18 +168,23 @@ def test_the_pairs_of_the_config_cluster_run_with_a_tiny_model(machine):
     printed = machine.call(machine.program, "run", "cluster", "--dry-run", "--ranks", 2, "--format", "json")
     config = json.loads(printed)["config"]
     (tiny,) = json.loads(machine.config().read_text())["workloads"]
-    machine.run(workloads=[tiny | {"comm_ratio": 1.5}],
-                **{key: value for key, value in config.items() if key not in ("workloads", "iterations")})
+    machine.run(
+        workloads=[tiny | {"comm_ratio": 1.5}],
+        **{key: value for key, value in config.items() if key not in ("workloads", "iterations")},
+    )
     assert machine.verified() == {
-        ("priority", "none"), *product(set(config["strategies"]) - {"priority"}, ("none", "int8")),
-        *((strategy, "topk") for strategy in ("ddp", "mg_wfbp", "omgs", "mergecomp"))}
+        ("priority", "none"),
+        *product(set(config["strategies"]) - {"priority"}, ("none", "int8")),
+        *((strategy, "topk") for strategy in ("ddp", "mg_wfbp", "omgs", "mergecomp")),
+    }
     assert machine.result()["conclusion"] == []
 
 
 def test_a_slowed_link_keeps_the_sums_of_a_repeated_run(machine):
     job = json.loads(machine.config().read_text())["workloads"][0] | {"comm_ratio": 1}
-    machine.run(ranks=[2], workloads=[job], strategies=["ddp", "dear"], compressors=["none", "topk"],
-                min_backward="1ms")
+    machine.run(
+        ranks=[2], workloads=[job], strategies=["ddp", "dear"], compressors=["none", "topk"], min_backward="1ms"
+    )
     stored = machine.result()
     for case in stored["cases"]:  # Emulated GPUs have no clock to fit the waits with.
         case["workload"]["slowed_link"] = {"factor": 2, "latency_ns": 1000, "ns_per_byte": 1}
@@ -160,8 +195,22 @@ def test_a_slowed_link_keeps_the_sums_of_a_repeated_run(machine):
 
 
 def test_flags_alone_sweep_the_cap_on_all_gpus(machine):
-    machine.call(machine.program, "run", "--model", ROOT / "configs/models/tiny.yaml", "--bucket-cap-mb", "0.01,5",
-                 "--device", "cuda", "--samples", 1, "--out", ".", PTX_GPUS="2")
+    machine.call(
+        machine.program,
+        "run",
+        "--model",
+        ROOT / "configs/models/tiny.yaml",
+        "--bucket-cap-mb",
+        "0.01,5",
+        "--device",
+        "cuda",
+        "--samples",
+        1,
+        "--out",
+        ".",
+        PTX_GPUS="2",
+    )
     assert [(case["strategy"], case["ranks"], case["verified"]) for case in machine.result()["cases"]] == [
-        ("ddp", 2, True)] * 3
+        ("ddp", 2, True)
+    ] * 3
     assert "ddp bucket_cap_mb=5" in machine.page()

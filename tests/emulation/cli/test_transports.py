@@ -47,8 +47,20 @@ def on_two_hosts(machine, device, logs, *words, **environment):
         skip_or_fail("needs root and mount namespaces")
     for rank, text in enumerate(logs):
         (machine.directory / f"log.{rank}").write_text(text)
-    machine.call("unshare", "--mount", "sh", "-c", TWO_HOSTS, "sh", device, machine.program, *words, "--device", "cuda",
-                 **environment)
+    machine.call(
+        "unshare",
+        "--mount",
+        "sh",
+        "-c",
+        TWO_HOSTS,
+        "sh",
+        device,
+        machine.program,
+        *words,
+        "--device",
+        "cuda",
+        **environment,
+    )
     return (machine.directory / "out.0").read_text()
 
 
@@ -67,8 +79,15 @@ def test_hosts_with_other_paths_get_their_own_line(machine):
 
 def test_a_run_records_the_finding_and_the_settings_of_libfabric(machine):
     settings = {"FI_PROVIDER": "efa", "OFI_NCCL_PROTOCOL": "RDMA"}
-    output = on_two_hosts(machine, "infiniband/efa_0", [EFA, EFA.replace("/GDRDMA", "")], "run",
-                          machine.config(ranks=[2]), "--json", **settings)
+    output = on_two_hosts(
+        machine,
+        "infiniband/efa_0",
+        [EFA, EFA.replace("/GDRDMA", "")],
+        "run",
+        machine.config(ranks=[2]),
+        "--json",
+        **settings,
+    )
     environment = json.loads(output)["environment"]
     assert "GPUDirect RDMA on n0, but not on n1" in output and environment["nccl_transport"]["provider"] == "efa"
     assert settings.items() <= environment["settings"].items()
@@ -77,8 +96,12 @@ def test_a_run_records_the_finding_and_the_settings_of_libfabric(machine):
 def test_a_run_that_fails_keeps_the_transport_of_its_finished_cases(machine):
     (machine.directory / "log").write_text(DIRECT)
     job = json.loads(machine.config().read_text())["workloads"][0]
-    slow = {"schema": "mergewise/model/1", "name": "slow", "forward_ms": 1,
-            "tensors": [{"name": "w", "bytes": 4096, "backward_ms": 4000}]}
+    slow = {
+        "schema": "mergewise/model/1",
+        "name": "slow",
+        "forward_ms": 1,
+        "tensors": [{"name": "w", "bytes": 4096, "backward_ms": 4000}],
+    }
     (machine.directory / "slow.json").write_text(json.dumps(slow))
     config = machine.config(ranks=[2], workloads=[job, {"file": "slow.json"}])
     with machine.start(machine.program, "run", config, "--out", ".", PTX_NCCL_LOG="log") as process:
@@ -91,9 +114,27 @@ def test_a_run_that_fails_keeps_the_transport_of_its_finished_cases(machine):
 
 @pytest.mark.parametrize("command", ["check", "run", "calibrate"])
 def test_what_nccl_prints_stays_out_of_the_json(machine, command):
-    own = {"run": [machine.config(ranks=[2])], "check": [],
-           "calibrate": ["--largest", 4, "--collectives", "all_reduce", "--variants", "back_to_back"]}[command]
-    said = machine.call("sh", "-c", '"$@" >out.json', "sh", machine.program, command, *own, "--device", "cuda",
-                        "--ranks", 2, "--format", "JSON", PTX_NCCL_VERSION="22105", NCCL_DEBUG="INFO")
+    own = {
+        "run": [machine.config(ranks=[2])],
+        "check": [],
+        "calibrate": ["--largest", 4, "--collectives", "all_reduce", "--variants", "back_to_back"],
+    }[command]
+    said = machine.call(
+        "sh",
+        "-c",
+        '"$@" >out.json',
+        "sh",
+        machine.program,
+        command,
+        *own,
+        "--device",
+        "cuda",
+        "--ranks",
+        2,
+        "--format",
+        "JSON",
+        PTX_NCCL_VERSION="22105",
+        NCCL_DEBUG="INFO",
+    )
     assert "schema" in json.loads((machine.directory / "out.json").read_text())
     assert "NCCL version of the mock" in said and "Using network" in said

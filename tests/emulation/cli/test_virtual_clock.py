@@ -10,8 +10,12 @@ import pytest
 from processes import ROOT
 
 LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
-SMALL = {"workloads": [{"model": "resnet18", "batch": 64}], "compute": {"mode": "gemm", "precision": "mixed"},
-         "link": LINK, "iterations": {"block": 5, "max": 10}}
+SMALL = {
+    "workloads": [{"model": "resnet18", "batch": 64}],
+    "compute": {"mode": "gemm", "precision": "mixed"},
+    "link": LINK,
+    "iterations": {"block": 5, "max": 10},
+}
 # This wraps cuBLAS's GEMM, and prints each new size with m = n = k. Only the calibration's background load and the
 # probe that sizes it have such GEMMs.
 PRINT_CUBES = """
@@ -82,16 +86,22 @@ def test_cluster_fits_its_budget_on_an_h100(machine):
     config.write_text(shipped.replace("ranks: all", f"link: {json.dumps(link)}\nranks: [1]"))
     _, cases = run_shipped(machine, config, "h100")
     check_link_and_ratios(machine, cases, link)
-    given = [case for case in cases
-             if not case["workload"].get("requested_comm_ratio") and case["compressor"] == "none"]
+    given = [
+        case for case in cases if not case["workload"].get("requested_comm_ratio") and case["compressor"] == "none"
+    ]
     assert given and not any("host_bound" in case["flags"] for case in given)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", ["standard", "standard_compressed"])
-@pytest.mark.parametrize(("gpu", "link"), [
-    ("h100", {"a_us": 25, "gbps": 3700, "ranks": 8}), ("h100", {"a_us": 50, "gbps": 1500, "ranks": 32}),
-    ("t4", {"a_us": 20, "gbps": 32, "ranks": 2})])
+@pytest.mark.parametrize(
+    ("gpu", "link"),
+    [
+        ("h100", {"a_us": 25, "gbps": 3700, "ranks": 8}),
+        ("h100", {"a_us": 50, "gbps": 1500, "ranks": 32}),
+        ("t4", {"a_us": 20, "gbps": 32, "ranks": 2}),
+    ],
+)
 def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, gpu, link):
     config = machine.directory / "standard.yaml"
     shipped = re.sub(r"(?m)^link: .*", f"link: {json.dumps(link)}", (ROOT / f"configs/{name}.yaml").read_text())
@@ -117,8 +127,13 @@ def test_standard_runs_on_one_gpu(machine, gpu):
 
 
 def one_job(ratios, model="bert_base", **link):
-    return SMALL | {"workloads": [{"model": model, "comm_ratio": ratios}], "strategies": ["ddp", "single"],
-                    "min_backward": "100ms", "link": {"a_us": 500, "gbps": 4, "ranks": 2} | link, "PTX_CLOCK": "h100"}
+    return SMALL | {
+        "workloads": [{"model": model, "comm_ratio": ratios}],
+        "strategies": ["ddp", "single"],
+        "min_backward": "100ms",
+        "link": {"a_us": 500, "gbps": 4, "ranks": 2} | link,
+        "PTX_CLOCK": "h100",
+    }
 
 
 def test_a_link_that_follows_the_batch_is_sped_up_and_repeated_so(machine):
@@ -129,7 +144,8 @@ def test_a_link_that_follows_the_batch_is_sped_up_and_repeated_so(machine):
         job = case["workload"]
         assert 100e6 < job["backward_ns"] < 200e6 and case["link"]["gbps"] > 8
         assert all_reduce_ns(case["link"], job["bytes"]) / job["backward_ns"] == pytest.approx(
-            job["requested_comm_ratio"], rel=0.02)
+            job["requested_comm_ratio"], rel=0.02
+        )
         assert case["summary"]["median_ns"] == pytest.approx(case["predicted_ns"], rel=0.02)
 
     def repeat(status):
@@ -138,7 +154,8 @@ def test_a_link_that_follows_the_batch_is_sped_up_and_repeated_so(machine):
 
     repeat(0)
     assert [case["link"]["gbps"] for case in machine.result()["cases"]] == [
-        case["link"]["gbps"] for case in first["cases"]]
+        case["link"]["gbps"] for case in first["cases"]
+    ]
     first["config"]["link"]["gbps"] = 100
     assert "no time to send" in repeat(2)
 
@@ -149,8 +166,20 @@ def test_a_batch_that_fits_no_training_gets_no_code(machine, gbps, fits):
     output = machine.run(**one_job(1, "inception_v3", gbps=gbps) | keys)
     result = machine.result()
     assert all(("too_large_to_train" in case["flags"]) != fits for case in result["cases"])
-    simulated = machine.call(machine.program, "simulate", "--model", "inception_v3", "--gpu", "h100", "--ranks", 2,
-                             "--arithmetic", "bf16", "--batch", result["cases"][0]["workload"]["batch"])
+    simulated = machine.call(
+        machine.program,
+        "simulate",
+        "--model",
+        "inception_v3",
+        "--gpu",
+        "h100",
+        "--ranks",
+        2,
+        "--arithmetic",
+        "bf16",
+        "--batch",
+        result["cases"][0]["workload"]["batch"],
+    )
     assert ("does not fit" in " ".join(simulated.split())) != fits
     again = machine.call(machine.program, "diagnose", "result.json", "--framework", "lightning")
     for text in output, machine.page(), again:
@@ -187,8 +216,10 @@ def test_each_model_is_searched_in_its_turn_and_not_again_after_a_resume(machine
     assert "fitted_jobs" not in machine.result()
 
 
-@pytest.mark.parametrize(("gpu", "batch", "host_factor", "is_due"), [
-    ("h100", 1, 1, True), ("h100", 512, 1, False), ("t4", 64, 1, False), ("t4", 64, 50, True)])
+@pytest.mark.parametrize(
+    ("gpu", "batch", "host_factor", "is_due"),
+    [("h100", 1, 1, True), ("h100", 512, 1, False), ("t4", 64, 1, False), ("t4", 64, 50, True)],
+)
 def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_due):
     # On a slower link, the smallest batch would wait for its collectives instead of its host.
     keys = {"workloads": [{"model": "resnet18", "batch": batch}], "link": LINK | {"a_us": 5, "gbps": 3200}}
@@ -197,13 +228,15 @@ def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_
     assert ("host_bound" in case["flags"]) == is_due
 
 
-@pytest.mark.parametrize(("gpu", "arithmetic", "edge"), [
-    ("h100", "bf16", 3456), ("t4", "fp16", 1280), ("t4", "fp32", 640)])
+@pytest.mark.parametrize(
+    ("gpu", "arithmetic", "edge"), [("h100", "bf16", 3456), ("t4", "fp16", 1280), ("t4", "fp32", 640)]
+)
 def test_the_load_beside_a_calibration_has_gemms_of_about_150_us(machine, gpu, arithmetic, edge):
     (machine.directory / "cubes.c").write_text(PRINT_CUBES)
     machine.call("cc", "-shared", "-fPIC", "cubes.c", "-o", "cubes.so")
-    output = machine.run(**SMALL | {"compute": {"mode": "gemm", "precision": arithmetic}}, PTX_CLOCK=gpu,
-                         LD_PRELOAD="./cubes.so")
+    output = machine.run(
+        **SMALL | {"compute": {"mode": "gemm", "precision": arithmetic}}, PTX_CLOCK=gpu, LD_PRELOAD="./cubes.so"
+    )
     _, fitted = re.findall(r"cube of (\d+)", output)
     assert int(fitted) == pytest.approx(edge, abs=128)
 
@@ -215,15 +248,30 @@ def test_compare_does_not_mix_virtual_and_real_times(machine):
     real["cases"][0]["flags"].remove("virtual_clock")
     (machine.directory / "real.json").write_text(json.dumps(real))
     shutil.copy(machine.directory / "result.json", machine.directory / "virtual.json")
-    output = machine.call(sys.executable, "-m", "mergewise_track", "compare", "real.json", "virtual.json", status=3,
-                          PYTHONPATH=str(ROOT / "reports"))
+    output = machine.call(
+        sys.executable,
+        "-m",
+        "mergewise_track",
+        "compare",
+        "real.json",
+        "virtual.json",
+        status=3,
+        PYTHONPATH=str(ROOT / "reports"),
+    )
     assert "not comparable" in output and "virtual" in output
 
 
 @pytest.mark.parametrize("budget", ["3s", "5s", "8s"])
 def test_a_short_budget_reaches_the_baseline_before_any_other_strategy(machine, budget):
     strategies = ["wfbp", "single", "mg_wfbp", "optimal", "robust", "priority", "ddp"]
-    machine.run(workloads=[{"model": "resnet50", "batch": 128}], strategies=strategies, budget=budget, ranks=[1],
-                link={"a_us": 20, "gbps": 10, "ranks": 8}, iterations={"block": 2, "max": 10}, status=3,
-                PTX_CLOCK="h100")
+    machine.run(
+        workloads=[{"model": "resnet50", "batch": 128}],
+        strategies=strategies,
+        budget=budget,
+        ranks=[1],
+        link={"a_us": 20, "gbps": 10, "ranks": 8},
+        iterations={"block": 2, "max": 10},
+        status=3,
+        PTX_CLOCK="h100",
+    )
     assert machine.result()["order"][0] == "resnet50/ddp/none/1"

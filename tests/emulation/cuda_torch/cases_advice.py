@@ -12,10 +12,13 @@ from torch.nn.parallel import DistributedDataParallel
 
 def bf16_hook_keeps_small_gradients(rank):
     rank.need_two_gpus()
-    job = ("simulate --model resnet18 --batch 64 --gpu a100 --nodes 2 --network-gbps 1 --strategy ddp "
-           "--compressor bf16 --option bucket_cap_mb=500 --no-report --json --out")
-    printed = subprocess.check_output([os.environ.get("MERGEWISE_PROGRAM", "mergewise"), *job.split(),
-                                       f"{rank.directory}/{rank.index}"], timeout=60)
+    job = (
+        "simulate --model resnet18 --batch 64 --gpu a100 --nodes 2 --network-gbps 1 --strategy ddp "
+        "--compressor bf16 --option bucket_cap_mb=500 --no-report --json --out"
+    )
+    printed = subprocess.check_output(
+        [os.environ.get("MERGEWISE_PROGRAM", "mergewise"), *job.split(), f"{rank.directory}/{rank.index}"], timeout=60
+    )
     code = json.loads(printed)["advice"]["settings"][0]["code"]
     assert "bf16_compress_hook" in code and "DistributedDataParallel(" in code, code
     rank.join()

@@ -26,17 +26,22 @@ class _Dictated(nn.Module):
         self.weights = nn.ParameterList(torch.zeros(1, size) for size in sizes)
 
     def forward(self, gradients):
-        return sum((weight * gradient).sum().float() for weight, gradient in zip(self.weights, gradients, strict=True)
-                   if gradient is not None)
+        return sum(
+            (weight * gradient).sum().float()
+            for weight, gradient in zip(self.weights, gradients, strict=True)
+            if gradient is not None
+        )
 
 
 class _Training:
-    def __init__(self, rank, device, spec, dtype=torch.float32, group=None, scaled=False, sizes=SIZES, start=0,
-                 **options):
+    def __init__(
+        self, rank, device, spec, dtype=torch.float32, group=None, scaled=False, sizes=SIZES, start=0, **options
+    ):
         self.rank, self.device, self.dtype, self.sizes = rank, torch.device(device), dtype, sizes
         self.scaler = torch.amp.GradScaler(self.device.type, growth_interval=2) if scaled else None
-        self.ddp = DistributedDataParallel(_Dictated(sizes).to(device, dtype), process_group=group,
-                                           bucket_cap_mb=0.01, **options)
+        self.ddp = DistributedDataParallel(
+            _Dictated(sizes).to(device, dtype), process_group=group, bucket_cap_mb=0.01, **options
+        )
         self.state, hook = compression(self.ddp, spec, scaler=self.scaler, start=start)
         self.ddp.register_comm_hook(self.state, hook)
 
@@ -67,10 +72,15 @@ def _assert_equal(found, expected):
 def gives_the_bits_of_the_cpu(rank):
     rank.join()
     gloo = dist.new_group(backend="gloo")
-    for spec, options in [(TOPK, {}), (TOPK, {"dtype": torch.float16}), ("onebit", {"scaled": True}),
-                          ("dgc,density=0.05,warm_up=2,clip=3", {"scaled": True}), ("fp16", {}),
-                          (f"{TOPK},entries=compact", {"scaled": True}),
-                          ("randk,density=0.1", {"gradient_as_bucket_view": True})]:
+    for spec, options in [
+        (TOPK, {}),
+        (TOPK, {"dtype": torch.float16}),
+        ("onebit", {"scaled": True}),
+        ("dgc,density=0.05,warm_up=2,clip=3", {"scaled": True}),
+        ("fp16", {}),
+        (f"{TOPK},entries=compact", {"scaled": True}),
+        ("randk,density=0.1", {"gradient_as_bucket_view": True}),
+    ]:
         gpu, cpu = _Training(rank, rank.gpu, spec, **options), _Training(rank, "cpu", spec, group=gloo, **options)
         for step in range(4):
             found, expected = gpu.step(step, overflows=step == 2), cpu.step(step, overflows=step == 2)
@@ -158,4 +168,4 @@ def uploads_the_layout_into_pytorchs_memory(rank):
         mw_layout.return_value = layout
         scratch = codec._new_scratch()
     assert torch.cuda.memory_allocated() - before >= sizes.scratch_bytes
-    assert bytes(scratch[:sizes.layout_bytes].cpu().tolist()) == ctypes.string_at(layout, sizes.layout_bytes) != b""
+    assert bytes(scratch[: sizes.layout_bytes].cpu().tolist()) == ctypes.string_at(layout, sizes.layout_bytes) != b""

@@ -27,8 +27,16 @@ def _plan_for(model):
     return {"schema": "mergewise/plan/1", "tensors": names, "groups": ends, "sends": [*sends, {"norm": True}]}
 
 
-def _train(rank, defers, build=lambda: gpus.Chain(8, 25_000, 0.0125), has_buffer=False, logs=False, steps=STEPS,
-           has_plan=True, **options):
+def _train(
+    rank,
+    defers,
+    build=lambda: gpus.Chain(8, 25_000, 0.0125),
+    has_buffer=False,
+    logs=False,
+    steps=STEPS,
+    has_plan=True,
+    **options,
+):
     """Returns the weights, a step's milliseconds, whether the host has run ahead, the result and the warnings."""
     model = build().to(rank.gpu)
     if has_buffer:

@@ -46,7 +46,8 @@ def measures_the_gpu_and_leaves_no_trace(rank):
     assert found["device_ids"] == [rank.gpu] and torch.cuda.current_device() == 0
     assert torch.equal(torch.cuda.get_rng_state(rank.gpu), random_state)
     assert [(weight.cpu().unique().tolist(), weight.grad) for weight in model.weights] == [
-        ([1.0 + layer], None) for layer in range(4)]
+        ([1.0 + layer], None) for layer in range(4)
+    ]
     # The GPU is kept busy for 40 and 80 ms, of which the host's clock would see almost nothing.
     (file,) = Path(rank.directory).glob("*.profile.json")
     profile = json.loads(file.read_text())

@@ -38,10 +38,15 @@ def _means(rank, device, spec, **arguments):
 def give_the_bits_of_the_cpu(rank):
     _join(rank)
     group = dist.new_group(backend="gloo")
-    for spec, arguments in [("int8", {}), ("int4", {"gradient_as_bucket_view": True}), ("fp16", {"static_graph": True}),
-                            (TOPK, {"find_unused_parameters": True})]:
-        _assert_equal(_means(rank, rank.gpu, spec, **arguments),
-                      _means(rank, "cpu", spec, process_group=group, **arguments))
+    for spec, arguments in [
+        ("int8", {}),
+        ("int4", {"gradient_as_bucket_view": True}),
+        ("fp16", {"static_graph": True}),
+        (TOPK, {"find_unused_parameters": True}),
+    ]:
+        _assert_equal(
+            _means(rank, rank.gpu, spec, **arguments), _means(rank, "cpu", spec, process_group=group, **arguments)
+        )
 
 
 def train_while_pytorch_compares_the_collectives(rank):
@@ -113,8 +118,9 @@ def go_dense_if_adams_state_will_take_the_room(rank):
     rank.need_two_gpus()
     _join(rank)
     with mock.patch.object(nccl_memory, "CHANNEL_BYTES", 0):
-        _with_spare_memory(rank, [("int8", WEIGHT_BYTES // 4, 0), ("topk", WEIGHT_BYTES // 2, 0),
-                                  ("int8", 3 * WEIGHT_BYTES, 3)])
+        _with_spare_memory(
+            rank, [("int8", WEIGHT_BYTES // 4, 0), ("topk", WEIGHT_BYTES // 2, 0), ("int8", 3 * WEIGHT_BYTES, 3)]
+        )
 
 
 def go_dense_in_the_second_step_if_other_state_takes_the_room(rank):

@@ -70,8 +70,12 @@ def raises_under_graph_capture(rank):
 def holds_the_bytes_that_it_states(rank):
     rank.join()
     sizes = (200_000,) * 8
-    for spec, options in [(DGC, {}), (TOPK, {"scaled": True}), (f"{TOPK},memory=none", {}),
-                          ("onebit", {"dtype": torch.float16})]:
+    for spec, options in [
+        (DGC, {}),
+        (TOPK, {"scaled": True}),
+        (f"{TOPK},memory=none", {}),
+        ("onebit", {"dtype": torch.float16}),
+    ]:
         held, peak = [], []
         for its in ("none", spec):
             before = _allocated()
@@ -162,8 +166,10 @@ def follows_the_scaler_in_one_pass(rank):
     training, kernels = _Training(rank, rank.gpu, TOPK, scaled=True), library.load("cuda")
     for step in range(3):
         training.step(step, overflows=step == 2)
-    with mock.patch.object(kernels, "mw_carry_over", wraps=kernels.mw_carry_over) as passes, \
-            _LargeOperators() as operators:
+    with (
+        mock.patch.object(kernels, "mw_carry_over", wraps=kernels.mw_carry_over) as passes,
+        _LargeOperators() as operators,
+    ):
         training.state._residuals.begin_step()
     assert sum(call.args[0]._obj.floats for call in passes.call_args_list) == sum(SIZES)
     assert operators.seen == []
@@ -174,8 +180,19 @@ def checks_itself_once_and_without_a_collective(rank):
     model, kernels = torch.nn.Linear(99, 99).to(rank.gpu), library.load("cuda")
     random_state = torch.get_rng_state()
     if rank.index == 0:
-        for spec in ("fp16", "bf16", "topk,entries=compact", "dgc,warm_up=3", "randk", "qsgd", "terngrad", "signum",
-                     "signsgd", "ef_signsgd", "onebit"):
+        for spec in (
+            "fp16",
+            "bf16",
+            "topk,entries=compact",
+            "dgc,warm_up=3",
+            "randk",
+            "qsgd",
+            "terngrad",
+            "signum",
+            "signsgd",
+            "ef_signsgd",
+            "onebit",
+        ):
             with mock.patch.object(kernels, "mw_compress", wraps=kernels.mw_compress) as compress:
                 state, _ = compression(model, spec, as_optimizer=True)
                 assert compress.call_count == len(self_check.BUCKETS) * self_check.RANKS, spec
@@ -201,9 +218,11 @@ def a_failed_self_check_raises_on_all_ranks(rank):
             raise CompressionError("no kernel image is available")
         compress(codec, gradient, *more, **arguments)
 
-    for name, fault, text in [("decompress", one_bit_of_a_large_mean, r"found that 1 of \d+ words of the mean differ"),
-                              ("compress", forgets_the_residual, "words of the state differ"),
-                              ("compress", has_no_kernel_image, "could not run: no kernel image")]:
+    for name, fault, text in [
+        ("decompress", one_bit_of_a_large_mean, r"found that 1 of \d+ words of the mean differ"),
+        ("compress", forgets_the_residual, "words of the state differ"),
+        ("compress", has_no_kernel_image, "could not run: no kernel image"),
+    ]:
         with mock.patch.object(Codec, name, fault) if rank.index == 1 else contextlib.nullcontext():
             training = _Training(rank, rank.gpu, TOPK)
         with _raises(f"on rank 1, the self-check of '{TOPK}' on cuda.*{text}.*") as found:
@@ -232,8 +251,10 @@ def gives_the_bits_of_the_cpu_at_real_sizes(rank):
     # The stand-in runs the CPU's kernels on both sides, where the size shows nothing more.
     sizes = (65_001, 200_003) if gpus.MOCK_CUDA else (6_500_001, 20_000_003)
     for spec in ("topk,density=0.01", "qsgd"):
-        gpu, cpu = (_Training(rank, device, spec, group=group, scaled=True, sizes=sizes)
-                    for device, group in [(rank.gpu, None), ("cpu", gloo)])
+        gpu, cpu = (
+            _Training(rank, device, spec, group=group, scaled=True, sizes=sizes)
+            for device, group in [(rank.gpu, None), ("cpu", gloo)]
+        )
         for step in range(2):
             assert torch.equal(gpu.step(step), cpu.step(step)), (spec, step)
         assert len(gpu.state.buckets) == len(sizes)

@@ -28,8 +28,12 @@ def _needed_peers(index):
 def give_the_bits_of_the_cpu_and_connect_only_the_needed_peers(rank):
     _join_hosts(rank, "aabb")
     group = dist.new_group(backend="gloo")
-    for spec, options in [("int8", {"scaled": True}), ("int4", {"dtype": torch.float16}),
-                          ("int8", {"dtype": torch.bfloat16}), ("int8", {"sizes": (3,)})]:
+    for spec, options in [
+        ("int8", {"scaled": True}),
+        ("int4", {"dtype": torch.float16}),
+        ("int8", {"dtype": torch.bfloat16}),
+        ("int8", {"sizes": (3,)}),
+    ]:
         gpu, cpu = _Training(rank, rank.gpu, spec, **options), _Training(rank, "cpu", spec, group=group, **options)
         for step in range(3):
             with gpus.expect_peers(_needed_peers(rank.index)):
@@ -61,8 +65,10 @@ def use_the_communicator_of_a_subgroup_that_has_had_no_collective(rank):
         return
     values = torch.randn(999, generator=torch.Generator().manual_seed(rank.index))
     with mock.patch.object(topology, "this_host", return_value="a"):
-        gpu, cpu = (QuantizedAllReduce(Peers(*where, "hierarchical"), 8, [999])
-                    for where in ((group, rank.gpu), (on_cpu, "cpu")))
+        gpu, cpu = (
+            QuantizedAllReduce(Peers(*where, "hierarchical"), 8, [999])
+            for where in ((group, rank.gpu), (on_cpu, "cpu"))
+        )
     with gpus.expect_peers({1 - group.rank()}):
         found = gpu.start(values.to(rank.gpu), seed=1, step=2).wait()
     _assert_equal(found.cpu(), cpu.start(values, seed=1, step=2).wait())
@@ -86,8 +92,10 @@ def _under_hsdp(rank, device, shape, spec):
 
 def _compare_under_hsdp(rank):
     for shape, spec, peers, error in [((2, 2), "int8", {0, 1}, 0.05), ((4, 1), "int4", _needed_peers(rank.index), 0.5)]:
-        (gpu, report), (cpu, _), (dense, _) = (_under_hsdp(rank, device, shape, its) for device, its in (
-            (rank.gpu, spec), (torch.device("cpu"), spec), (torch.device("cpu"), None)))
+        (gpu, report), (cpu, _), (dense, _) = (
+            _under_hsdp(rank, device, shape, its)
+            for device, its in ((rank.gpu, spec), (torch.device("cpu"), spec), (torch.device("cpu"), None))
+        )
         _assert_equal(gpu(0), cpu(0))
         with gpus.expect_peers(peers):
             found = gpu(1)

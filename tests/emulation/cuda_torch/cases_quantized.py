@@ -48,9 +48,16 @@ def _compare_with_the_cpu(rank, variants):
 
 def gives_the_bits_of_the_cpu(rank):
     _join(rank)
-    _compare_with_the_cpu(rank, [("int8", {"scaled": True}), ("int4", {"dtype": torch.float16}), (HIERARCHICAL, {}),
-                                 (HIERARCHICAL, {"sizes": (3,)}),
-                                 ("int8", {"sizes": (65_001,) if gpus.MOCK_CUDA else (6_500_001, 20_000_003)})])
+    _compare_with_the_cpu(
+        rank,
+        [
+            ("int8", {"scaled": True}),
+            ("int4", {"dtype": torch.float16}),
+            (HIERARCHICAL, {}),
+            (HIERARCHICAL, {"sizes": (3,)}),
+            ("int8", {"sizes": (65_001,) if gpus.MOCK_CUDA else (6_500_001, 20_000_003)}),
+        ],
+    )
 
 
 def gives_the_bits_of_the_cpu_over_gloo(rank):
@@ -88,8 +95,10 @@ def waits_between_the_rounds_on_one_stream_of_its_own(rank):
     """The stand-in computes at once, so only the order of the events shows a missing wait there."""
     rank.need_two_gpus()
     _join(rank)
-    with mock.patch.object(dist, "ProcessGroupGloo", side_effect=AssertionError), \
-            mock.patch.object(dist, "new_group", side_effect=AssertionError):
+    with (
+        mock.patch.object(dist, "ProcessGroupGloo", side_effect=AssertionError),
+        mock.patch.object(dist, "new_group", side_effect=AssertionError),
+    ):
         training, kernels, calls = _Training(rank, rank.gpu, "int8"), library.load("cuda"), {}
         for step in range(2):
             training.step(step)
@@ -128,8 +137,10 @@ def raises_under_graph_capture(rank):
         _assert_equal(training.step(step), twin.step(step))
     bucket = training.ddp.reducer._get_zeros_like_grad_buckets()[0]
     all_reduce = training.state._exchanges[training.state.buckets[0]][1]._all_reduce
-    for start in (lambda: training.ddp.reducer._run_comm_hook(bucket),
-                  lambda: all_reduce.start(bucket.buffer(), seed=0, step=0)):
+    for start in (
+        lambda: training.ddp.reducer._run_comm_hook(bucket),
+        lambda: all_reduce.start(bucket.buffer(), seed=0, step=0),
+    ):
         with gpus.capturing(), _raises("cannot be captured in a CUDA graph"):
             start()
     _assert_equal(training.step(2), twin.step(2))
@@ -138,6 +149,7 @@ def raises_under_graph_capture(rank):
 def a_failed_self_check_raises_on_all_ranks(rank):
     _join(rank)
     for name, what in [("_encode", "message"), ("_reduce", "reduced message"), ("_decode", "mean")]:
+
         def one_wrong_bit(kernels, source, target, launch, kernel=getattr(NativeKernels, name)):  # noqa: B008
             kernel(kernels, source, target, launch)
             if target.is_cuda and launch.first_share == 0:
@@ -162,8 +174,9 @@ def holds_the_bytes_that_it_states(rank):
             training.step(step)
         held.append(_allocated() - before)
         peak.append(torch.cuda.max_memory_allocated() - before)
-        stated = footprint.hook_bytes(training.state.settings, [[one] for one in training.ddp.parameters()], 2,
-                                      scaled=False)
+        stated = footprint.hook_bytes(
+            training.state.settings, [[one] for one in training.ddp.parameters()], 2, scaled=False
+        )
         del training
     # The allocator does not split off a rest of up to 1 MiB, which the statistic of allocated bytes includes.
     assert abs(held[1] - held[0] - stated.held) <= 1 << 20 and peak[1] - peak[0] <= stated.peak + (1 << 20)
@@ -189,8 +202,7 @@ def tune_measures_both_rounds_on_the_gpu(rank):
         measured.append(measure(*arguments))
         return measured[-1]
 
-    with mock.patch.object(compression_costs, "quantized_costs", noting), \
-            mock.patch.object(search, "PLANNER_WAIT", 60):
+    with mock.patch.object(compression_costs, "quantized_costs", noting), mock.patch.object(search, "PLANNER_WAIT", 60):
         tuning = tune(ddp, 10, strategy="omgs", compress="int8")
         for _ in range(12):
             rank.step(ddp)

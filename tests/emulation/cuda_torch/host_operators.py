@@ -8,8 +8,19 @@ from torch.utils._pytree import tree_leaves, tree_map
 
 CPU = torch.device("cpu")
 # These launch no kernel, and must reach CUDA's allocator or wait for a stream.
-WITHOUT_KERNEL = {"empty", "empty_strided", "empty_like", "new_empty", "new_empty_strided", "resize_", "set_",
-                  "record_stream", "_local_scalar_dense", "is_pinned", "_pin_memory"}
+WITHOUT_KERNEL = {
+    "empty",
+    "empty_strided",
+    "empty_like",
+    "new_empty",
+    "new_empty_strided",
+    "resize_",
+    "set_",
+    "record_stream",
+    "_local_scalar_dense",
+    "is_pinned",
+    "_pin_memory",
+}
 LOADED = set()
 
 

@@ -36,8 +36,14 @@ class Rank:
         """NCCL refuses two ranks on one GPU, where Gloo takes its place."""
         if set_device:
             torch.cuda.set_device(self.gpu)
-        dist.init_process_group(backend if self.gpu_count >= self.size else "gloo", store=self.store, rank=self.index,
-                                world_size=self.size, timeout=timedelta(seconds=SECONDS + 10), **options)
+        dist.init_process_group(
+            backend if self.gpu_count >= self.size else "gloo",
+            store=self.store,
+            rank=self.index,
+            world_size=self.size,
+            timeout=timedelta(seconds=SECONDS + 10),
+            **options,
+        )
 
     def need_two_gpus(self):
         self.need_gpus(2)

@@ -16,10 +16,12 @@ RANKS = {"hosts": 4}  # The cases of other modules have two.
 
 def cases():
     """MODULE.FUNCTION for each public function of the files cases_MODULE.py."""
-    return [f"{file.stem.removeprefix('cases_')}.{node.name}"
-            for file in sorted(Path(__file__).parent.glob("cases_*.py"))
-            for node in ast.parse(file.read_text(encoding="utf-8")).body
-            if isinstance(node, ast.FunctionDef) and not node.name.startswith("_")]
+    return [
+        f"{file.stem.removeprefix('cases_')}.{node.name}"
+        for file in sorted(Path(__file__).parent.glob("cases_*.py"))
+        for node in ast.parse(file.read_text(encoding="utf-8")).body
+        if isinstance(node, ast.FunctionDef) and not node.name.startswith("_")
+    ]
 
 
 def run(case):

@@ -15,8 +15,15 @@ pytestmark = pytest.mark.nightly
 
 
 def run(case, environment):
-    done = subprocess.run([CUDA_TORCH_PYTHON, RUN, case], env=environment, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=300, check=False)
+    done = subprocess.run(
+        [CUDA_TORCH_PYTHON, RUN, case],
+        env=environment,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     return done.returncode, done.stdout
 
 

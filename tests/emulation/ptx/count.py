@@ -24,8 +24,9 @@ def table(lines: list[str], elements: int) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("elements", nargs="?", type=int, default=1 << 20, help="of the bucket (default: 2^20)")
-    parser.add_argument("compressors", nargs="*",
-                        help="their ids, or such as topk,memory=none,ranks=8,tensors=5 (default: all)")
+    parser.add_argument(
+        "compressors", nargs="*", help="their ids, or such as topk,memory=none,ranks=8,tensors=5 (default: all)"
+    )
     parser.add_argument("--program", type=Path, default=PROGRAM, help="another build's ptx_count")
     options = parser.parse_args()
     if options.elements < 1:

@@ -66,12 +66,17 @@ def little_memory():
                 raise
 
         forget()
-        with mock.patch.object(DDP, "__init__", init), \
-                mock.patch.multiple(find, candidates=three, READY_TIMES_SHARE=0, COSTS_SHARE=0):
+        with (
+            mock.patch.object(DDP, "__init__", init),
+            mock.patch.multiple(find, candidates=three, READY_TIMES_SHARE=0, COSTS_SHARE=0),
+        ):
             return search(target, lambda m: (need(to_step), step(m)), budget=3600, bucket_cap_mb=EACH_ALONE)
 
-    outcome = {"one candidate": searched(model, to_step=2), "no step": searched(model, to_step=1),
-               "no DDP": searched(model, to_make=1)}
+    outcome = {
+        "one candidate": searched(model, to_step=2),
+        "no step": searched(model, to_step=1),
+        "no DDP": searched(model, to_make=1),
+    }
     with mock.patch.object(memory, "free_on_host", lambda: 1e12 if RANK == 0 else 1e5):
         outcome["host"] = searched(model)
     outcome["next to the user's"] = searched(DDP(model), to_step=0)
@@ -80,8 +85,10 @@ def little_memory():
 
 LOSE_THE_GROUP = {
     "fails_later": partial(stuck, MemoryError("out of memory"), 12),
-    "fails_first_in_collective": partial(stuck, MemoryError("out of memory"), 1,
-                                         lambda: dist.all_reduce(torch.ones(1))),
+    "fails_first_in_collective": partial(
+        stuck, MemoryError("out of memory"), 1, lambda: dist.all_reduce(torch.ones(1))
+    ),
     "fails_in_other_group": fails_in_other_group,
-    "runs_out_of_batches": partial(stuck, StopIteration(), 10)}
+    "runs_out_of_batches": partial(stuck, StopIteration(), 10),
+}
 SCENARIOS = {**LOSE_THE_GROUP, "little_memory": little_memory}

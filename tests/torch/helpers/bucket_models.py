@@ -18,7 +18,8 @@ class Gpt(nn.Module):
         self.register_buffer("positions", torch.arange(8))
         self.places = nn.Embedding(8, 128)
         self.blocks = nn.ModuleList(
-            nn.TransformerEncoderLayer(128, 4, 512, batch_first=True, norm_first=True) for _ in range(3))
+            nn.TransformerEncoderLayer(128, 4, 512, batch_first=True, norm_first=True) for _ in range(3)
+        )
         self.head = nn.Linear(128, 2000, bias=False)
         self.head.weight = self.tokens.weight
 
@@ -35,7 +36,8 @@ class Odd(nn.Module):
     def __init__(self):
         super().__init__()
         self.last, self.sometimes, self.never, self.frozen, self.first, self.twin = (
-            nn.Linear(64, 64) for _ in range(6))
+            nn.Linear(64, 64) for _ in range(6)
+        )
         self.twin.weight = self.first.weight
         self.frozen.requires_grad_(False)
         self.register_buffer("calls", torch.zeros(()))

@@ -36,8 +36,10 @@ def search(model, step, handicap=1000, **arguments):
         calls.append(1)
         step(m)
 
-    with mock.patch.multiple(trial, _run=run, _timed_block=block, MIN_BLOCK_NS=1), \
-            contextlib.redirect_stdout(io.StringIO()) as said:
+    with (
+        mock.patch.multiple(trial, _run=run, _timed_block=block, MIN_BLOCK_NS=1),
+        contextlib.redirect_stdout(io.StringIO()) as said,
+    ):
         found = find_buckets(model, counted, **{"budget": 0, **arguments})
     return {"found": found, "steps": len(calls), "said": said.getvalue()}
 
@@ -55,8 +57,12 @@ def kept():
 
 def state_of(model):
     tensors = [*model.state_dict().values(), *(p.grad for p in model.parameters()), torch.get_rng_state()]
-    return ([None if tensor is None else tensor.detach().numpy().tobytes() for tensor in tensors],
-            [id(p.grad) for p in model.parameters()], random.getstate(), numpy.random.get_state()[1].tobytes())
+    return (
+        [None if tensor is None else tensor.detach().numpy().tobytes() for tensor in tensors],
+        [id(p.grad) for p in model.parameters()],
+        random.getstate(),
+        numpy.random.get_state()[1].tobytes(),
+    )
 
 
 def rejection(model, step, **arguments):

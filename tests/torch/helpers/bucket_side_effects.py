@@ -34,7 +34,7 @@ class Rotary(nn.Module):
     def forward(self, x):
         if len(x) > self.length:
             self.grow(len(x))
-        return x * self.cos[:len(x)]
+        return x * self.cos[: len(x)]
 
 
 class FromFirstBatch(nn.Module):
@@ -137,14 +137,20 @@ def behind(*makers):
 
 def attributes():
     script = getattr(torch.jit, "script", None)
-    return {"rotary": training_of(behind(Rotary)), "first batch": training_of(behind(FromFirstBatch)),
-            "containers": training_of(behind(Remembering)),
-            "script": training_of(behind(lambda: script(Counting()))) if script else None}
+    return {
+        "rotary": training_of(behind(Rotary)),
+        "first batch": training_of(behind(FromFirstBatch)),
+        "containers": training_of(behind(Remembering)),
+        "script": training_of(behind(lambda: script(Counting()))) if script else None,
+    }
 
 
 def frozen():
-    updates = {"in place": lambda table: table.data[:2].mul_(0.9), "out": lambda table: torch.neg(table, out=table),
-               "assigned": lambda table: setattr(table, "data", table.data * 0.9)}
+    updates = {
+        "in place": lambda table: table.data[:2].mul_(0.9),
+        "out": lambda table: torch.neg(table, out=table),
+        "assigned": lambda table: setattr(table, "data", table.data * 0.9),
+    }
     outcome = {"teachers": training_of(behind(*(partial(Teacher, update) for update in updates.values())))}
 
     model, step = build(behind(partial(Teacher, lambda _: None)))
@@ -172,8 +178,10 @@ def other_ddps():
         "static, bare module": training_of(layers, static, pass_ddp=False),
         "static, after one step": training_of(layers, static, before=lambda ddp, step: step(ddp)),
         "bucket views": training_of(layers, views, before=lambda ddp, step: step(ddp)),
-        "between forward and backward": training_of(layers, DDP, after=lambda loss: loss.backward(),
-                                                    before=lambda ddp, _: ddp(torch.randn(64)).sum())}
+        "between forward and backward": training_of(
+            layers, DDP, after=lambda loss: loss.backward(), before=lambda ddp, _: ddp(torch.randn(64)).sum()
+        ),
+    }
     model, step = build(layers)
     ddp = static(model)
     outcome["told"] = rejection(ddp, lambda _: step(ddp))
@@ -240,9 +248,15 @@ def remembered():
         with mock.patch("mergewise_torch.search.clocks.HostClock.stamp", lambda _: now[0]):
             return search(model, timed, bucket_cap_mb=EACH_ALONE)
 
-    outcome = {"first": again(model), "second": again(model), "a little slower": again(model, 124e6),
-               "slower": again(model, 126e6), "faster": again(model, 94e6), "other shapes": again(model[:3]),
-               "more frozen": again(nn.Sequential(*model[:3], nn.Linear(64, 64).requires_grad_(False)))}
+    outcome = {
+        "first": again(model),
+        "second": again(model),
+        "a little slower": again(model, 124e6),
+        "slower": again(model, 126e6),
+        "faster": again(model, 94e6),
+        "other shapes": again(model[:3]),
+        "more frozen": again(nn.Sequential(*model[:3], nn.Linear(64, 64).requires_grad_(False))),
+    }
     with mock.patch.dict(os.environ, NCCL_ALGO="Tree"):
         outcome["other NCCL"] = again(model[:3])
     if RANK == 0:
@@ -261,22 +275,28 @@ def lasting():
 
     model, step = build(layers)
     grid = init_device_mesh("cpu", (SIZE, 1), mesh_dim_names=("dp", "tp"))
-    told = {"part of a mesh": rejection(model, step, device_mesh=grid["dp"]),
-            "whole mesh": rejection(model, step, device_mesh=init_device_mesh("cpu", (SIZE,)))}
+    told = {
+        "part of a mesh": rejection(model, step, device_mesh=grid["dp"]),
+        "whole mesh": rejection(model, step, device_mesh=init_device_mesh("cpu", (SIZE,))),
+    }
     with mock.patch.object(torch._dynamo.config, "optimize_ddp", "python_reducer"):
         told["python_reducer"] = rejection(model, step)
     delayed = layers()
-    ddp = DDP(delayed, delay_all_reduce_named_params=[("0.bias", delayed[0].bias)],
-              param_to_hook_all_reduce=delayed[1].bias)
+    ddp = DDP(
+        delayed, delay_all_reduce_named_params=[("0.bias", delayed[0].bias)], param_to_hook_all_reduce=delayed[1].bias
+    )
     told["delayed"] = rejection(ddp, step)
     split = parallelize_module(layers(), grid["tp"], {"0": ColwiseParallel()})
     with mock.patch("bucket_search.state_of", lambda model: [type(p) for p in model.parameters()]):
         told["DTensor"] = rejection(split, step)
         told["lazy"] = rejection(nn.LazyLinear(3), step)
     told["hooks"] = sum(len(module._forward_pre_hooks) for module in (model, split)) + sum(
-        len(p._post_accumulate_grad_hooks or ()) for p in model.parameters())
+        len(p._post_accumulate_grad_hooks or ()) for p in model.parameters()
+    )
     return told
 
 
-SCENARIOS = {action.__name__: action for action in (attributes, frozen, other_ddps, given_arguments, given_buffers,
-                                                    notes, remembered, lasting)}
+SCENARIOS = {
+    action.__name__: action
+    for action in (attributes, frozen, other_ddps, given_arguments, given_buffers, notes, remembered, lasting)
+}

@@ -64,12 +64,21 @@ def the_hook_of_another_model_is_rejected():
 
 def it_warns_from_the_ranks_on_where_fp16_is_no_larger():
     model = Dictated([(1000, 1000)])
-    for spec, first in [("qsgd", 4), ("terngrad", 16), ("onebit", 32), ("topk,density=0.01", 50),
-                        ("topk,density=0.01,entries=compact", 100),
-                        ("dgc,density=0.01,warm_up=9", 50), ("randk,density=0.5", 2), ("fp16", None)]:
+    for spec, first in [
+        ("qsgd", 4),
+        ("terngrad", 16),
+        ("onebit", 32),
+        ("topk,density=0.01", 50),
+        ("topk,density=0.01,entries=compact", 100),
+        ("dgc,density=0.01,warm_up=9", 50),
+        ("randk,density=0.5", 2),
+        ("fp16", None),
+    ]:
         for ranks in (first - 1, first) if first else (64,):
-            with mock.patch.object(dist, "get_world_size", return_value=ranks), \
-                    warnings.catch_warnings(record=True) as caught:
+            with (
+                mock.patch.object(dist, "get_world_size", return_value=ranks),
+                warnings.catch_warnings(record=True) as caught,
+            ):
                 warnings.simplefilter("always")
                 compression(model, spec)
             assert ["of fp16" in str(warning.message) for warning in caught] == [True] * (ranks == first), (spec, ranks)
@@ -77,14 +86,26 @@ def it_warns_from_the_ranks_on_where_fp16_is_no_larger():
 
 def no_pointer_is_passed_unchecked():
     codec = Codec("topk,density=0.1", [(10, 10)], 2)
-    good = {"gradient": torch.ones(100), "memory": codec.new_memory(), "message": codec.new_message(), "rank": 0,
-            "iteration": 0}
+    good = {
+        "gradient": torch.ones(100),
+        "memory": codec.new_memory(),
+        "message": codec.new_message(),
+        "rank": 0,
+        "iteration": 0,
+    }
     codec.compress(**good)
     size = codec.message_bytes()
-    for wrong in [{"gradient": torch.ones(99)}, {"gradient": torch.ones(100).double()},
-                  {"gradient": torch.ones(200)[::2]}, {"gradient": torch.ones(100, device="meta")},
-                  {"gradient": torch.ones(100).to_sparse()}, {"memory": torch.zeros(0)}, {"rank": 2}, {"iteration": -1},
-                  {"message": torch.zeros(size + 1, dtype=torch.uint8)[1:]}]:
+    for wrong in [
+        {"gradient": torch.ones(99)},
+        {"gradient": torch.ones(100).double()},
+        {"gradient": torch.ones(200)[::2]},
+        {"gradient": torch.ones(100, device="meta")},
+        {"gradient": torch.ones(100).to_sparse()},
+        {"memory": torch.zeros(0)},
+        {"rank": 2},
+        {"iteration": -1},
+        {"message": torch.zeros(size + 1, dtype=torch.uint8)[1:]},
+    ]:
         with raises(ValueError, "expected|aligned"):
             codec.compress(**{**good, **wrong})
     with raises(ValueError, f"expected {2 * size} of torch.uint8"):
@@ -107,6 +128,8 @@ def the_cuda_library_loads_without_a_driver_and_says_what_it_needs():
 
 
 def a_missing_library_is_named():
-    with mock.patch.dict(os.environ, MERGEWISE_LIBRARIES=os.path.dirname(__file__)), \
-            raises(CompressionError, "libmergewise_compress.so.*compile it with `pip install"):
+    with (
+        mock.patch.dict(os.environ, MERGEWISE_LIBRARIES=os.path.dirname(__file__)),
+        raises(CompressionError, "libmergewise_compress.so.*compile it with `pip install"),
+    ):
         library.find("cpu")

@@ -66,20 +66,29 @@ def distributed_checkpoint_keeps_every_ranks_state():
         assert_equal(residuals(resumed), residuals(state))
 
         # This is how earlier releases saved: each value once, from any rank.
-        shared = {key: value for key, value in state.state_dict().items()
-                  if key not in (f"rank{state.rank}", "marker")}
+        shared = {key: value for key, value in state.state_dict().items() if key not in (f"rank{state.rank}", "marker")}
         checkpoint.save({"hook": shared}, checkpoint_id=directory / "shared")
         with raises(ValueError, "has no residuals of rank"):
-            checkpoint.load({"hook": hooked(Network(), TOPK)[1]}, checkpoint_id=directory / "shared",
-                            planner=checkpoint.DefaultLoadPlanner(allow_partial_load=True))
+            checkpoint.load(
+                {"hook": hooked(Network(), TOPK)[1]},
+                checkpoint_id=directory / "shared",
+                planner=checkpoint.DefaultLoadPlanner(allow_partial_load=True),
+            )
     assert warned == []
 
 
 def accelerate_keeps_every_ranks_state():
-    ranks = {"RANK": dist.get_rank(), "LOCAL_RANK": dist.get_rank(), "WORLD_SIZE": dist.get_world_size(),
-             "LOCAL_WORLD_SIZE": dist.get_world_size(), "MASTER_ADDR": "127.0.0.1"}
-    with mock.patch.dict(os.environ, {name: str(value) for name, value in ranks.items()}), \
-            _shared_directory() as directory:
+    ranks = {
+        "RANK": dist.get_rank(),
+        "LOCAL_RANK": dist.get_rank(),
+        "WORLD_SIZE": dist.get_world_size(),
+        "LOCAL_WORLD_SIZE": dist.get_world_size(),
+        "MASTER_ADDR": "127.0.0.1",
+    }
+    with (
+        mock.patch.dict(os.environ, {name: str(value) for name, value in ranks.items()}),
+        _shared_directory() as directory,
+    ):
         from accelerate import Accelerator
 
         def prepared():

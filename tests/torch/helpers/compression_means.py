@@ -41,8 +41,9 @@ def _follows_simulation(model, spec, ddp_options=None, apart=False):
         found, gradients = means(ddp, drawn(model, step)), _of_all_ranks(model, step)
         expected = simulated.means(state.buckets, gradients, step)
         # Each of a sum's additions rounds by half a unit in the last place; randk multiplies the result by 10.
-        largest = max(float(tensor.abs().max()) for of_rank in gradients for tensor in of_rank.values()
-                      if tensor.numel() > 0)
+        largest = max(
+            float(tensor.abs().max()) for of_rank in gradients for tensor in of_rank.values() if tensor.numel() > 0
+        )
         largest *= 11 if spec.startswith("randk") else 1
         exact = summed_as is None or state.ranks == 2
         assert_equal(found, expected, (spec, step), 0 if exact else state.ranks * torch.finfo(summed_as).eps * largest)
@@ -109,7 +110,7 @@ def bucket_views_and_static_graphs():
 
 
 def buckets_of_16_bits():
-    for dtype in [torch.float16, torch.bfloat16][:1 if torch.__version__ < "2" else 2]:
+    for dtype in [torch.float16, torch.bfloat16][: 1 if torch.__version__ < "2" else 2]:
         for spec in (TOPK, COMPACT, "qsgd"):
             state = _follows_simulation(Dictated().to(dtype), spec)
             assert all(tensor.dtype == torch.float32 for tensor in residuals(state).values())
@@ -148,8 +149,9 @@ def first_steps_are_dense():
         for step in range(3):
             found, gradients = means(ddp, drawn(model, step)), _of_all_ranks(model, step)
             if step < 3 - lossy:
-                assert_equal(found, {name: sum(own[name] for own in gradients) / state.ranks for name in found},
-                             tolerance=1e-6)
+                assert_equal(
+                    found, {name: sum(own[name] for own in gradients) / state.ranks for name in found}, tolerance=1e-6
+                )
             else:
                 assert_equal(found, Simulated(spec).means(state.buckets, gradients, 0))
         assert (state.steps, state.lossy_steps) == (3, lossy)
@@ -164,8 +166,10 @@ def no_sync_compresses_the_sum():
         with ddp.no_sync():
             ddp(drawn(model, step)).backward()
         ddp(drawn(model, 10 + step)).backward()
-        sums = [{name: first[name] + second[name] for name in first}
-                for first, second in zip(_of_all_ranks(model, step), _of_all_ranks(model, 10 + step), strict=True)]
+        sums = [
+            {name: first[name] + second[name] for name in first}
+            for first, second in zip(_of_all_ranks(model, step), _of_all_ranks(model, 10 + step), strict=True)
+        ]
         assert_equal({name: p.grad for name, p in model.named_parameters()}, simulated.means(state.buckets, sums, step))
     assert state.steps == 3
 
@@ -194,8 +198,11 @@ def an_unused_parameter_keeps_its_residual():
         before = residuals(state)
         assert all(tensor.any() for tensor in before.values())
         # No rank uses p0, and only the first one uses p1.
-        gradients = {name: tensor for name, tensor in drawn(model, 1).items()
-                     if name == "p2" or (name == "p1" and state.rank == 0)}
+        gradients = {
+            name: tensor
+            for name, tensor in drawn(model, 1).items()
+            if name == "p2" or (name == "p1" and state.rank == 0)
+        }
         found, after = means(ddp, gradients), residuals(state)
         assert list(found) == ["p1", "p2"]
         assert {name for name in after if not torch.equal(after[name], before[name])} == set(gradients), spec

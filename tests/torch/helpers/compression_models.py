@@ -13,11 +13,28 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 # Every compressor, and every option that changes what is sent.
-SPECS = ["fp16", "bf16", "fp16,memory=residual", "topk,density=0.05", "topk,density=0.05,memory=none,messages=2",
-         "topk,density=0.05,entries=compact", "topk,density=0.05,entries=compact,memory=none",
-         "dgc,density=0.05", "dgc,density=0.02,warm_up=2,clip=3,vectors=sparse", "randk,density=0.1",
-         "randk,density=0.1,memory=residual", "randk,density=0.1,indices=sent,seed=7", "qsgd",
-         "qsgd,bucket=0,memory=residual", "signsgd", "ef_signsgd", "onebit", "onebit,scale=group", "signum", "terngrad"]
+SPECS = [
+    "fp16",
+    "bf16",
+    "fp16,memory=residual",
+    "topk,density=0.05",
+    "topk,density=0.05,memory=none,messages=2",
+    "topk,density=0.05,entries=compact",
+    "topk,density=0.05,entries=compact,memory=none",
+    "dgc,density=0.05",
+    "dgc,density=0.02,warm_up=2,clip=3,vectors=sparse",
+    "randk,density=0.1",
+    "randk,density=0.1,memory=residual",
+    "randk,density=0.1,indices=sent,seed=7",
+    "qsgd",
+    "qsgd,bucket=0,memory=residual",
+    "signsgd",
+    "ef_signsgd",
+    "onebit",
+    "onebit,scale=group",
+    "signum",
+    "terngrad",
+]
 # With CAP, DDP makes 12 buckets of these, of which most have two tensors.
 SHAPES = [shape for layer in range(11) for shape in [(33 + 2 * layer, 31), (7 + layer,)]] + [(4099,), (1,)]
 CAP = 4000 / 2**20
@@ -41,8 +58,10 @@ class Dictated(nn.Module):
 
 def drawn(model, step, rank=None):
     generator = torch.Generator().manual_seed(1000 * step + (dist.get_rank() if rank is None else rank))
-    return {name: torch.randn(parameter.shape, generator=generator).to(parameter.dtype)
-            for name, parameter in model.named_parameters()}
+    return {
+        name: torch.randn(parameter.shape, generator=generator).to(parameter.dtype)
+        for name, parameter in model.named_parameters()
+    }
 
 
 def hooked(model, spec, ddp_options=None, **options):
@@ -58,8 +77,9 @@ def means(ddp, gradients, scaler=None):
     ddp.zero_grad(set_to_none=True)
     loss = ddp(gradients)
     (loss if scaler is None else scaler.scale(loss)).backward()
-    return {name: parameter.grad.clone() for name, parameter in ddp.module.named_parameters()
-            if parameter.grad is not None}
+    return {
+        name: parameter.grad.clone() for name, parameter in ddp.module.named_parameters() if parameter.grad is not None
+    }
 
 
 @contextlib.contextmanager
@@ -79,8 +99,9 @@ def residuals(state):
 def assert_equal(found, expected, what="", tolerance=0.0):
     assert found.keys() == expected.keys(), (what, found.keys(), expected.keys())
     for name, tensor in found.items():
-        torch.testing.assert_close(tensor, expected[name], rtol=0, atol=tolerance,
-                                   msg=lambda text, name=name: f"{what}, {name}: {text}")
+        torch.testing.assert_close(
+            tensor, expected[name], rtol=0, atol=tolerance, msg=lambda text, name=name: f"{what}, {name}: {text}"
+        )
 
 
 def assert_same_on_all_ranks(tensors, what=""):
@@ -103,8 +124,9 @@ class Simulated:
         for names in buckets:
             like = [gradients[0][name] for name in names]
             codec = Codec(self.spec, [tensor.shape for tensor in like], self.ranks, first_id=len(result))
-            messages = torch.stack([self._message(codec, names, gradients[rank], rank, iteration)
-                                    for rank in range(self.ranks)])
+            messages = torch.stack(
+                [self._message(codec, names, gradients[rank], rank, iteration) for rank in range(self.ranks)]
+            )
             if codec.summed_as is not None:
                 messages = messages.view(codec.summed_as).double().sum(0).to(codec.summed_as).view(torch.uint8)
             mean = torch.empty(codec.elements)

@@ -35,11 +35,17 @@ def _all_raise_before_sending(ddp, state, message):
 
 def differences_that_do_harm_raise_on_all_ranks():
     for spec, own, name in [
-        (RANDK, {"seed": 1}, "seed is 0 on rank 0 and 1 on rank"), ("signsgd", {"seed": 1}, "seed"),
-        (RANDK, {"memory": "residual"}, "memory"), (RANDK, {"indices": "sent"}, "indices"),
-        ("topk", {"density": 0.5}, "density"), (TOPK, {"entries": "compact"}, "entries"),
-        (TOPK, {"start": 3}, "start"), ("fp16", {"apart": True}, "apart"), ("qsgd", {"bucket": 8}, "bucket"),
-        ("dgc", {"warm_up": 2}, "warm_up"), ("onebit", {"scale": "group"}, "scale"),
+        (RANDK, {"seed": 1}, "seed is 0 on rank 0 and 1 on rank"),
+        ("signsgd", {"seed": 1}, "seed"),
+        (RANDK, {"memory": "residual"}, "memory"),
+        (RANDK, {"indices": "sent"}, "indices"),
+        ("topk", {"density": 0.5}, "density"),
+        (TOPK, {"entries": "compact"}, "entries"),
+        (TOPK, {"start": 3}, "start"),
+        ("fp16", {"apart": True}, "apart"),
+        ("qsgd", {"bucket": 8}, "bucket"),
+        ("dgc", {"warm_up": 2}, "warm_up"),
+        ("onebit", {"scale": "group"}, "scale"),
         (TOPK, {"spec": "none"}, "the compressor is topk on rank 0 and none"),
     ]:
         ddp, state = hooked(Dictated(SHAPES), **{"spec": spec, **(own if _is_last() else {})})
@@ -47,9 +53,15 @@ def differences_that_do_harm_raise_on_all_ranks():
 
 
 def harmless_differences_keep_the_replicas_equal():
-    for spec, own in [("qsgd", {"seed": 1}), ("terngrad", {"seed": 1}), (f"{RANDK},indices=sent", {"seed": 1}),
-                      (TOPK, {"memory": "none"}), (TOPK, {"messages": 2}),
-                      ("dgc,density=0.05", {"seed": 1, "momentum": 0.5, "clip": 3}), ("none", {"start": 2})]:
+    for spec, own in [
+        ("qsgd", {"seed": 1}),
+        ("terngrad", {"seed": 1}),
+        (f"{RANDK},indices=sent", {"seed": 1}),
+        (TOPK, {"memory": "none"}),
+        (TOPK, {"messages": 2}),
+        ("dgc,density=0.05", {"seed": 1, "momentum": 0.5, "clip": 3}),
+        ("none", {"start": 2}),
+    ]:
         model = Dictated(SHAPES)
         ddp, _ = hooked(model, spec, **(own if _is_last() else {}))
         for step in range(3):
@@ -84,8 +96,10 @@ def a_rollback_on_one_rank_starts_no_collective():
     assert internals.timeout_of(ddp.process_group, torch.device("cpu")) == 90
     if _is_last():
         state.load_state_dict(saved)
-        with mock.patch.object(internals, "timeout_of", return_value=0.2), \
-                raises(IN_BACKWARD, "loaded a compression state during the training.*on all ranks"):
+        with (
+            mock.patch.object(internals, "timeout_of", return_value=0.2),
+            raises(IN_BACKWARD, "loaded a compression state during the training.*on all ranks"),
+        ):
             means(ddp, drawn(ddp.module, 3))
     dist.barrier()
 
@@ -101,8 +115,10 @@ def a_failed_self_check_raises_on_all_ranks():
 def bytes_sent_are_those_of_the_collectives():
     model = Dictated(SHAPES)
     ddp, state = hooked(model, "dgc,density=0.01,warm_up=2", start=1)
-    with mock.patch.object(dist, "all_gather", wraps=dist.all_gather) as gather, \
-            mock.patch.object(dist, "all_reduce", wraps=dist.all_reduce) as reduce:
+    with (
+        mock.patch.object(dist, "all_gather", wraps=dist.all_gather) as gather,
+        mock.patch.object(dist, "all_reduce", wraps=dist.all_reduce) as reduce,
+    ):
         for step in range(4):
             means(ddp, drawn(model, step))
     sent = [call.args[1] for call in gather.call_args_list] + [call.args[0] for call in reduce.call_args_list]
@@ -120,7 +136,7 @@ def _half():
 def the_group_is_that_of_the_ddp():
     group, members = _half()
     # PyTorch 1.13 does not tell which DDP has a hook.
-    for order in ["hook first", "ddp first", "after another ddp"][:2 if torch.__version__ < "2" else 3]:
+    for order in ["hook first", "ddp first", "after another ddp"][: 2 if torch.__version__ < "2" else 3]:
         model = Dictated(SHAPES)
         other = DistributedDataParallel(model) if order == "after another ddp" else None
         made = compression(model, TOPK) if order == "hook first" else None

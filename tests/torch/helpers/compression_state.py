@@ -54,8 +54,11 @@ def an_overflow_in_any_bucket_undoes_the_whole_step():
             before = state.state_dict()
             assert not _scaled_step(ddp, scaler, _spoiled(drawn(model, step), name, math.inf))[1]
             after = state.state_dict()
-            assert_equal({name: tensor / after["scale"] for name, tensor in after["residuals"].items()},
-                         {name: tensor / before["scale"] for name, tensor in before["residuals"].items()}, spec)
+            assert_equal(
+                {name: tensor / after["scale"] for name, tensor in after["residuals"].items()},
+                {name: tensor / before["scale"] for name, tensor in before["residuals"].items()},
+                spec,
+            )
         assert scaler.get_scale() == 2**14
 
 
@@ -210,15 +213,23 @@ def loading_refuses_what_does_not_fit():
     assert saved["format"] == "mergewise/compression/1"
     assert saved["compressor"] == "topk,density=0.05,memory=residual,messages=1"
     assert {name: tensor.shape for name, tensor in saved["residuals"].items()} == {
-        name: parameter.shape for name, parameter in model.named_parameters()}
-    droppable = [({"compressor": "onebit"}, "with the compressor 'onebit'"), ({"ranks": 64}, "with 64 ranks"),
-                 ({"compressor": "topk,density=0.5"}, "density=0.5"), ({"rank": 63}, "by rank 63"),
-                 ({"compressor": f"{TOPK},entries=compact"}, "entries=compact"),
-                 ({"residuals": {"q": torch.ones(1)}}, "no such parameter"),
-                 ({"residuals": {"p0": torch.ones(3)}}, r"has the shape \[3\], expected the shape \[33, 31\]")]
-    for change, message in [*droppable, ({"format": "mergewise/compression/2"}, "has the format"),
-                            ({"steps": None}, "no valid 'steps'"),
-                            ({"buckets": [["p0"], ["p0"]]}, "no valid 'buckets'")]:
+        name: parameter.shape for name, parameter in model.named_parameters()
+    }
+    droppable = [
+        ({"compressor": "onebit"}, "with the compressor 'onebit'"),
+        ({"ranks": 64}, "with 64 ranks"),
+        ({"compressor": "topk,density=0.5"}, "density=0.5"),
+        ({"rank": 63}, "by rank 63"),
+        ({"compressor": f"{TOPK},entries=compact"}, "entries=compact"),
+        ({"residuals": {"q": torch.ones(1)}}, "no such parameter"),
+        ({"residuals": {"p0": torch.ones(3)}}, r"has the shape \[3\], expected the shape \[33, 31\]"),
+    ]
+    for change, message in [
+        *droppable,
+        ({"format": "mergewise/compression/2"}, "has the format"),
+        ({"steps": None}, "no valid 'steps'"),
+        ({"buckets": [["p0"], ["p0"]]}, "no valid 'buckets'"),
+    ]:
         with raises(ValueError, message):
             state.load_state_dict({**saved, **change})
         assert_equal(residuals(state), saved["residuals"])
@@ -273,8 +284,12 @@ def _collectives_that_do_nothing():
 
 def later_steps_allocate_nothing_and_keep_only_residuals():
     elements = 3 * 200 * 500
-    for spec, scaled, copies in [("topk,density=0.001", False, 1), ("topk,density=0.001", True, 2),
-                                 ("randk,density=0.001", True, 0), ("onebit", False, 1)]:
+    for spec, scaled, copies in [
+        ("topk,density=0.001", False, 1),
+        ("topk,density=0.001", True, 2),
+        ("randk,density=0.001", True, 0),
+        ("onebit", False, 1),
+    ]:
         model, scaler = Dictated([(200, 500)] * 3), torch.amp.GradScaler("cpu") if scaled else None
         gradients = drawn(model, 0)
         ddp, state = hooked(model, spec, scaler=scaler)

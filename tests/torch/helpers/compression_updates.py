@@ -13,8 +13,14 @@ from compression_models import hooked, our_warnings
 from torch import nn
 
 TOPK = "topk,density=0.01"
-WITH_FEEDBACK = [TOPK, "topk,density=0.1", "onebit", "ef_signsgd", "randk,density=0.05,memory=residual",
-                 "dgc,density=0.01,warm_up=4"]
+WITH_FEEDBACK = [
+    TOPK,
+    "topk,density=0.1",
+    "onebit",
+    "ef_signsgd",
+    "randk,density=0.05,memory=residual",
+    "dgc,density=0.01,warm_up=4",
+]
 SPIKE_STEP = 12
 
 
@@ -43,8 +49,13 @@ def _gan(spec=TOPK, to_none=True, no_sync=False, by_hand=False, **ddp_options):
 
 
 def discarded_gradients_give_one_warning():
-    for options in [{}, {"to_none": False}, {"by_hand": True}, {"spec": "onebit"},
-                    {"to_none": False, "gradient_as_bucket_view": True}]:
+    for options in [
+        {},
+        {"to_none": False},
+        {"by_hand": True},
+        {"spec": "onebit"},
+        {"to_none": False, "gradient_as_bucket_view": True},
+    ]:
         warned, moved = _gan(**options)
         assert moved and ["discarded" in text and "no_sync()" in text for text in warned] == [True], (options, warned)
     for remedy in [{"no_sync": True}, {"no_sync": True, "to_none": False}, {"spec": "qsgd"}]:
@@ -54,7 +65,7 @@ def discarded_gradients_give_one_warning():
 def one_ddp_with_two_optimizers_is_watched_by_parameter():
     for steps_both, expected in [(True, 1), (False, 0)]:  # What is never applied does no harm.
         ddp, _ = hooked(_network(), TOPK)
-        optimizers = [torch.optim.SGD(ddp.module[index].parameters(), 0.1) for index in (0, 2)[:1 + steps_both]]
+        optimizers = [torch.optim.SGD(ddp.module[index].parameters(), 0.1) for index in (0, 2)[: 1 + steps_both]]
         with our_warnings() as warned:
             for optimizer in optimizers * 3:
                 ddp.zero_grad(set_to_none=True)
@@ -79,14 +90,32 @@ def weights_that_are_loaded_without_the_state_give_one_warning():
         assert ["other weights" in text for text in warned] == [True] * expected, (loads, warned)
 
 
-def _train(spec=TOPK, seed=0, steps=40, spike=1.0, clip="norm", limit=1.0, passes=1, no_sync=True, optimizer="sgd",
-           batch=16, labels=False, to_none=True, scaler=None, overflows=(), remedy=False):
+def _train(
+    spec=TOPK,
+    seed=0,
+    steps=40,
+    spike=1.0,
+    clip="norm",
+    limit=1.0,
+    passes=1,
+    no_sync=True,
+    optimizer="sgd",
+    batch=16,
+    labels=False,
+    to_none=True,
+    scaler=None,
+    overflows=(),
+    remedy=False,
+):
     """Returns the warnings, and how many steps from the spike on had a norm above the limit."""
     ddp, state = hooked(_network(seed), spec, scaler=scaler)
     generator = torch.Generator().manual_seed(100 * seed + dist.get_rank())
     parameters = list(ddp.parameters())
-    stepper = (torch.optim.AdamW(parameters, 0.01, **({"fused": True} if optimizer == "fused" else {}))
-               if optimizer in ("adam", "fused") else torch.optim.SGD(parameters, 0.1 / (1 + 4 * ("dgc" in spec))))
+    stepper = (
+        torch.optim.AdamW(parameters, 0.01, **({"fused": True} if optimizer == "fused" else {}))
+        if optimizer in ("adam", "fused")
+        else torch.optim.SGD(parameters, 0.1 / (1 + 4 * ("dgc" in spec)))
+    )
     above = 0
     with our_warnings() as warned:
         for step in range(steps):
@@ -94,8 +123,11 @@ def _train(spec=TOPK, seed=0, steps=40, spike=1.0, clip="norm", limit=1.0, passe
             for part in range(passes):
                 with ddp.no_sync() if no_sync and part < passes - 1 else contextlib.nullcontext():
                     x = torch.randn(batch, 32, generator=generator)
-                    loss = (nn.functional.cross_entropy(ddp(x), x[:, :4].argmax(1)) if labels
-                            else (ddp(x) - x[:, :4] / 2).square().mean()) / passes
+                    loss = (
+                        nn.functional.cross_entropy(ddp(x), x[:, :4].argmax(1))
+                        if labels
+                        else (ddp(x) - x[:, :4] / 2).square().mean()
+                    ) / passes
                     if dist.get_rank() == 1 and part == 0:
                         loss = loss * (spike if step == SPIKE_STEP else torch.inf if step in overflows else 1)
                     (scaler.scale(loss) if scaler else loss).backward()
@@ -133,8 +165,14 @@ def an_outlier_under_clipping_gives_one_warning():
 
 
 def ordinary_trainings_give_no_warning():
-    for options in [{}, {"limit": 0.01}, {"passes": 3}, {"passes": 3, "no_sync": False, "to_none": False},
-                    {"optimizer": "data"}, {"optimizer": "adam", "labels": True, "batch": 1}]:
+    for options in [
+        {},
+        {"limit": 0.01},
+        {"passes": 3},
+        {"passes": 3, "no_sync": False, "to_none": False},
+        {"optimizer": "data"},
+        {"optimizer": "adam", "labels": True, "batch": 1},
+    ]:
         assert _train(steps=25, **options)[0] == [], options
 
 
@@ -148,9 +186,18 @@ def steps_that_the_scaler_skips_are_not_discarded():
 def _drawn_trainings(count):
     draw = random.Random(0).choice
     for seed, spec in zip(range(count), itertools.cycle(WITH_FEEDBACK)):
-        yield {"spec": spec, "seed": seed, "clip": draw(["norm", "norm", "value"]), "limit": draw([0.1, 1.0]),
-               "passes": draw([1, 1, 2]), "no_sync": draw([True, False]), "optimizer": draw(["sgd", "adam"]),
-               "batch": draw([1, 4, 32]), "labels": draw([True, False]), "to_none": draw([True, False])}
+        yield {
+            "spec": spec,
+            "seed": seed,
+            "clip": draw(["norm", "norm", "value"]),
+            "limit": draw([0.1, 1.0]),
+            "passes": draw([1, 1, 2]),
+            "no_sync": draw([True, False]),
+            "optimizer": draw(["sgd", "adam"]),
+            "batch": draw([1, 4, 32]),
+            "labels": draw([True, False]),
+            "to_none": draw([True, False]),
+        }
 
 
 def the_rate_of_false_warnings():

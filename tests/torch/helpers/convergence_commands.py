@@ -70,12 +70,15 @@ def bad_input(directory, images, times, base):
     (directory / "short").write_text("too short")
     (directory / "latin").write_bytes("größe ".encode("latin-1") * 3000)
     cases = {
-        "no images": [*base, "--images", directory], "cut images": [*base, "--images", cut],
+        "no images": [*base, "--images", directory],
+        "cut images": [*base, "--images", cut],
         "no text": ["--task", "text", "--text", directory / "none"],
         "short text": ["--task", "text", "--text", directory / "short"],
         "other encoding": ["--task", "text", "--text", directory / "latin"],
-        "one rank": [*base, "--ranks", 1], "times of 4": [*base, "--ranks", 16, "--step-times", times],
-        "few steps": [*base, "--steps", 0], "out is a file": [*base, "--out", times],
+        "one rank": [*base, "--ranks", 1],
+        "times of 4": [*base, "--ranks", 16, "--step-times", times],
+        "few steps": [*base, "--steps", 0],
+        "out is a file": [*base, "--out", times],
         "no times": [*base, "--step-times", directory / "short"],
         "other model": changed("model.json", lambda saved: saved["models"]["images"].update(weights=5)),
         "other ranks": changed("ranks.json", lambda saved: saved.update(ranks=2)),
@@ -93,8 +96,9 @@ def made_up(directory, task, times):
             return Run([], [], None, 0)
         stops = [steps * (point + 1) // points for point in range(points)]
         best = 2**-8 if variant in (variants.DENSE, variants.INT8) else 2**-11
-        return Run(stops, [(1 + seed) * 100 * slower[variant] / stop + abs(math.log2(rate / best)) for stop in stops],
-                   0.5, 0)
+        return Run(
+            stops, [(1 + seed) * 100 * slower[variant] / stop + abs(math.log2(rate / best)) for stop in stops], 0.5, 0
+        )
 
     experiment.train = formula
     made = experiment.Experiment(task, "adamw", 100, Store(directory / "made-up"), lambda _: None)
@@ -127,11 +131,14 @@ def main():
     base = ["--task", "images", "--optimizer", "adamw", "--images", images, "--steps", 10]
     found = whole_runs(directory, [*base, "--step-times", file])
     file.write_text(step_times.dumps(times, 4, [task]))
-    found |= {"bad": bad_input(directory, images, file, base), "made up": made_up(directory, task, times),
-              "16 ranks": command(*base, "--out", directory / "whole16", "--ranks", 16, "--variant", "int8"),
-              "same text": same_text(directory, text),
-              "diverged": vars(train(task, "sgd", variants.DENSE, 1e4, 0, 100, 10)),
-              "learned": vars(train(task, "adamw", variants.DENSE, 0.01, 0, 60, 10))}
+    found |= {
+        "bad": bad_input(directory, images, file, base),
+        "made up": made_up(directory, task, times),
+        "16 ranks": command(*base, "--out", directory / "whole16", "--ranks", 16, "--variant", "int8"),
+        "same text": same_text(directory, text),
+        "diverged": vars(train(task, "sgd", variants.DENSE, 1e4, 0, 100, 10)),
+        "learned": vars(train(task, "adamw", variants.DENSE, 0.01, 0, 60, 10)),
+    }
     (directory / "commands.json").write_text(json.dumps(found))
 
 

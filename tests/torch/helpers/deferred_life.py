@@ -42,8 +42,9 @@ def as_file(plan):
 
 CASES["plan"] = partial(planned, deferred=[0, 2])
 CASES["plan_in_a_file"] = partial(planned, deferred=[0, 1, 2, 3], change=as_file)
-CASES["plan_from_a_trace"] = partial(planned, deferred=[1], change=lambda plan: plan | {
-    "tensors": [f"linear_{index}.weight" for index in range(18)]})
+CASES["plan_from_a_trace"] = partial(
+    planned, deferred=[1], change=lambda plan: plan | {"tensors": [f"linear_{index}.weight" for index in range(18)]}
+)
 CASES["plan_that_defers_nothing"] = partial(planned, deferred=[])
 
 
@@ -63,30 +64,45 @@ def other_sizes(model):
     return plan_for(model, ENDS, [0]) | {"shapes": [[]] * 18, "group_bytes": [4 * size for size in BYTES]}
 
 
-CASES.update({
-    "static_graph": partial(declined, static_graph=True),
-    "hook_before": partial(declined, prepare=lambda t: t.net.register_comm_hook(None, default_hooks.allreduce_hook)),
-    "unknown_optimizer": partial(declined, make=Lamb),
-    "unknown_optimizer_on_one_rank": partial(declined, make=lambda own: (Lamb if rank() else torch.optim.AdamW)(own)),
-    "optimizer_of_another_model": partial(declined, make=lambda _: SGD(mlp().parameters())),
-    "plan_with_other_names": partial(declined, plan=lambda _: plan_for(mlp(block()), [22], [0])),
-    "plan_with_fewer_tensors": partial(declined, plan=lambda model: plan_for(model[:2], [8], [0])),
-    "plan_with_other_shapes": partial(declined, plan=lambda model: plan_for(model, ENDS, [0]) | {"shapes": [[3]] * 18}),
-    "plan_with_other_bytes": partial(declined, plan=other_sizes),
-    "plans_differ": partial(declined, plan=lambda model: plan_for(model, ENDS, [rank()])),
-    "complex_weight": partial(declined, build=lambda: mlp(Net(lambda s, x: (x * s.turn).real,
-                                                              turn=nn.Parameter(torch.ones(16, dtype=torch.cdouble))))),
-})
+CASES.update(
+    {
+        "static_graph": partial(declined, static_graph=True),
+        "hook_before": partial(
+            declined, prepare=lambda t: t.net.register_comm_hook(None, default_hooks.allreduce_hook)
+        ),
+        "unknown_optimizer": partial(declined, make=Lamb),
+        "unknown_optimizer_on_one_rank": partial(
+            declined, make=lambda own: (Lamb if rank() else torch.optim.AdamW)(own)
+        ),
+        "optimizer_of_another_model": partial(declined, make=lambda _: SGD(mlp().parameters())),
+        "plan_with_other_names": partial(declined, plan=lambda _: plan_for(mlp(block()), [22], [0])),
+        "plan_with_fewer_tensors": partial(declined, plan=lambda model: plan_for(model[:2], [8], [0])),
+        "plan_with_other_shapes": partial(
+            declined, plan=lambda model: plan_for(model, ENDS, [0]) | {"shapes": [[3]] * 18}
+        ),
+        "plan_with_other_bytes": partial(declined, plan=other_sizes),
+        "plans_differ": partial(declined, plan=lambda model: plan_for(model, ENDS, [rank()])),
+        "complex_weight": partial(
+            declined,
+            build=lambda: mlp(
+                Net(lambda s, x: (x * s.turn).real, turn=nn.Parameter(torch.ones(16, dtype=torch.cdouble)))
+            ),
+        ),
+    }
+)
 
 
 @case
 def bad_arguments(t):
     t.start(model := mlp())
     priority = plan_for(model, ENDS, []) | {"strategy": "priority", "sends": [{"begin": 0, "end": 2}]}
-    for error, words, arguments in [(TypeError, "optimizer is a str", ("sgd",)), (TypeError, "is a list", ([],)),
-                                    (TypeError, "plan is a int", (t.optimizer, 16)),
-                                    (ValueError, "none.json: cannot be read", (t.optimizer, "none.json")),
-                                    (ValueError, "plan of 'priority'", (t.optimizer, priority))]:
+    for error, words, arguments in [
+        (TypeError, "optimizer is a str", ("sgd",)),
+        (TypeError, "is a list", ([],)),
+        (TypeError, "plan is a int", (t.optimizer, 16)),
+        (ValueError, "none.json: cannot be read", (t.optimizer, "none.json")),
+        (ValueError, "plan of 'priority'", (t.optimizer, priority)),
+    ]:
         with raises(error, f"defer_updates: .*{words}"):
             mergewise.defer_updates(model, *arguments)
     return t.run()
@@ -162,8 +178,10 @@ then("called_with_another_plan", lambda t: t.call(t.model, t.optimizer, plan_for
 then("new_optimizer_with_a_call", partial(new_optimizer, calls=True))
 then("new_optimizer_without_a_call", partial(new_optimizer, calls=False))
 then("new_ddp", lambda t: setattr(t, "net", DistributedDataParallel(t.model)), gradient_as_bucket_view=True)
-then("new_ddp_that_finds_unused",
-     lambda t: setattr(t, "net", DistributedDataParallel(t.model, find_unused_parameters=True)))
+then(
+    "new_ddp_that_finds_unused",
+    lambda t: setattr(t, "net", DistributedDataParallel(t.model, find_unused_parameters=True)),
+)
 then("hook_later", lambda t: t.net.register_comm_hook(None, default_hooks.allreduce_hook))
 then("another_process_group", lambda t: t.net._update_process_group(dist.new_group()))
 for steps in (0, 1, 2, 4):
@@ -172,10 +190,15 @@ then("removed_and_called_again", lambda t: (remove(t), t.call(t.model, t.optimiz
 then("finished", lambda t: [result.finish() for result in t.results])
 then("compiled", compile_ddp, before=0)
 then("compiled_later", compile_ddp)
-then("compiled_layer_later",
-     lambda t: t.model.__setitem__(3, torch.compile(t.model[3], backend="aot_eager", fullgraph=True)))
-then("optimizer_is_compiled", lambda t: setattr(t.optimizer, "step", torch.compile(t.optimizer.step, backend="eager")),
-     make=SGD)
+then(
+    "compiled_layer_later",
+    lambda t: t.model.__setitem__(3, torch.compile(t.model[3], backend="aot_eager", fullgraph=True)),
+)
+then(
+    "optimizer_is_compiled",
+    lambda t: setattr(t.optimizer, "step", torch.compile(t.optimizer.step, backend="eager")),
+    make=SGD,
+)
 
 
 def compresses(t, before):
@@ -198,6 +221,7 @@ CASES["compression_later"] = partial(compresses, before=4)
 @case
 def compiled_function_evaluates(t):
     """Its graph reads the weights' memory, as those of Inductor do."""
+
     def run(graph, *inputs):
         with torch._C.DisableTorchFunction():
             return graph(*inputs)

@@ -94,8 +94,11 @@ loop_case("no_clipping", max_norm=None)
 loop_case("bucket_views", gradient_as_bucket_view=True)
 loop_case("clipping_without_foreach", lambda t: clip_grad_norm_(weights(t), 0.05, foreach=False), max_norm=None)
 loop_case("clipping_that_checks", lambda t: clip_grad_norm_(weights(t), 0.05, error_if_nonfinite=True), max_norm=None)
-loop_case("clipping_in_two_parts", lambda t: flat([clip_grad_norm_(weights(t)[:7], 0.01),
-                                                   clip_grad_norm_(weights(t)[7:], 0.02)]), max_norm=None)
+loop_case(
+    "clipping_in_two_parts",
+    lambda t: flat([clip_grad_norm_(weights(t)[:7], 0.01), clip_grad_norm_(weights(t)[7:], 0.02)]),
+    max_norm=None,
+)
 loop_case("clipping_twice", lambda t: clip_grad_norm_(weights(t), 0.1))
 loop_case("clipping_by_the_largest", lambda t: clip_grad_norm_(weights(t), 0.01, "inf"), max_norm=None)
 loop_case("clipping_by_value", lambda t: nn.utils.clip_grad_value_(weights(t), 0.01))
@@ -106,8 +109,10 @@ loop_case("first_rank_logs_gradients", log_alone)
 loop_case("gradients_are_saved", lambda t: flat([*saved_and_loaded(gradients(t)[-3:]), *copy.deepcopy(gradients(t))]))
 loop_case("gradients_are_divided", lambda t: [gradient.div_(4) for gradient in gradients(t)], max_norm=None)
 loop_case("gradients_are_clamped_through_data", lambda t: [g.data.clamp_(-0.01, 0.01) for g in gradients(t)])
-loop_case("gradients_are_clamped_by_assignment",
-          lambda t: [setattr(g, "data", g.data.clamp(-0.01, 0.01)) for g in gradients(t)])
+loop_case(
+    "gradients_are_clamped_by_assignment",
+    lambda t: [setattr(g, "data", g.data.clamp(-0.01, 0.01)) for g in gradients(t)],
+)
 loop_case("gradients_are_replaced", lambda t: [setattr(w, "grad", w.grad.nan_to_num() / 4) for w in weights(t)])
 loop_case("gradients_are_summed_again", lambda t: [dist.all_reduce(gradient) for gradient in gradients(t)])
 loop_case("gradients_of_the_head_are_dropped", lambda t: t.model[-1].zero_grad(), make=ADAMW)

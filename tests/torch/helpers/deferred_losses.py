@@ -62,22 +62,28 @@ def read_in_forward(t):
     t.model.register_forward_pre_hook(hook)
 
 
-CASES.update({
-    "weights_are_always_read": partial(long_run, after=read),
-    "weights_are_mostly_read": partial(long_run, after=lambda t: t.index % 7 and read(t)),
-    "second_rank_always_reads": partial(long_run, after=lambda t: rank() == 1 and read(t)),
-    "forward_begins_with_a_read": partial(long_run, change=read_in_forward),
-    "always_validated": partial(long_run, after=lambda t: t.evaluate()),
-    "compiled_for_good": partial(long_run, change=compile_ddp),
-    "buffers_on_the_group_of_ddp": partial(on_the_group_of_ddp, build=lambda: mlp(nn.BatchNorm1d(16, affine=False))),
-    "collective_between_steps": partial(on_the_group_of_ddp, after=sum_the_loss),
-    "collective_in_the_first_layer": partial(
-        on_the_group_of_ddp, change=lambda t: t.model[0].register_forward_hook(sum_the_loss)),
-    "collective_after_the_last_layer": partial(
-        on_the_group_of_ddp, change=lambda t: t.model.register_forward_hook(sum_the_loss), gives_up=False),
-    "collective_beside_the_link_of_gloo": partial(long_run, after=sum_the_loss, gives_up=False),
-    "saved_and_validated_now_and_then": partial(on_the_group_of_ddp, after=now_and_then, gives_up=False),
-})
+CASES.update(
+    {
+        "weights_are_always_read": partial(long_run, after=read),
+        "weights_are_mostly_read": partial(long_run, after=lambda t: t.index % 7 and read(t)),
+        "second_rank_always_reads": partial(long_run, after=lambda t: rank() == 1 and read(t)),
+        "forward_begins_with_a_read": partial(long_run, change=read_in_forward),
+        "always_validated": partial(long_run, after=lambda t: t.evaluate()),
+        "compiled_for_good": partial(long_run, change=compile_ddp),
+        "buffers_on_the_group_of_ddp": partial(
+            on_the_group_of_ddp, build=lambda: mlp(nn.BatchNorm1d(16, affine=False))
+        ),
+        "collective_between_steps": partial(on_the_group_of_ddp, after=sum_the_loss),
+        "collective_in_the_first_layer": partial(
+            on_the_group_of_ddp, change=lambda t: t.model[0].register_forward_hook(sum_the_loss)
+        ),
+        "collective_after_the_last_layer": partial(
+            on_the_group_of_ddp, change=lambda t: t.model.register_forward_hook(sum_the_loss), gives_up=False
+        ),
+        "collective_beside_the_link_of_gloo": partial(long_run, after=sum_the_loss, gives_up=False),
+        "saved_and_validated_now_and_then": partial(on_the_group_of_ddp, after=now_and_then, gives_up=False),
+    }
+)
 
 
 @case

@@ -14,8 +14,14 @@ from torch.utils.checkpoint import checkpoint, create_selective_checkpoint_conte
 from torchvision import models as tv
 from torchvision import tv_tensors
 
-SMALL = {"vocab_size": 50, "hidden_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2, "intermediate_size": 32,
-         "max_position_embeddings": 8}
+SMALL = {
+    "vocab_size": 50,
+    "hidden_size": 16,
+    "num_hidden_layers": 2,
+    "num_attention_heads": 2,
+    "intermediate_size": 32,
+    "max_position_embeddings": 8,
+}
 UNUSED = {"find_unused_parameters": True}
 
 
@@ -105,8 +111,13 @@ def of_rank(make, ndim):
 
 
 def in_groups(weights):
-    return ADAMW([{"params": [w for w in weights if w.ndim > 1], "weight_decay": 0.5},
-                  {"params": [w for w in weights if w.ndim < 2], "weight_decay": 0, "lr": 0.003}], fused=True)
+    return ADAMW(
+        [
+            {"params": [w for w in weights if w.ndim > 1], "weight_decay": 0.5},
+            {"params": [w for w in weights if w.ndim < 2], "weight_decay": 0, "lr": 0.003},
+        ],
+        fused=True,
+    )
 
 
 def extension(x, weight):
@@ -123,24 +134,36 @@ mobile = tv.efficientnet.MBConvConfig
 model_case("resnet", lambda: tv.ResNet(tv.resnet.Bottleneck, [1] * 4, 5, width_per_group=2), loss=images(33))
 model_case("densenet", lambda: tv.DenseNet(4, (3, 3), 8, num_classes=5), loss=images(32))
 model_case("inception", inception, loss=images(299), tolerance=1e-6)
-model_case("efficientnet", lambda: tv.EfficientNet([mobile(1, 3, 1, 8, 8, 1), mobile(4, 3, 2, 8, 16, 2)], 0.2,
-                                                   num_classes=5), loss=images(16))
+model_case(
+    "efficientnet",
+    lambda: tv.EfficientNet([mobile(1, 3, 1, 8, 8, 1), mobile(4, 3, 2, 8, 16, 2)], 0.2, num_classes=5),
+    loss=images(16),
+)
 model_case("vit", lambda: tv.VisionTransformer(8, 4, 2, 2, 16, 32, num_classes=5), loss=images(8))
 model_case("swin", lambda: tv.SwinTransformer([2, 2], 8, [2, 1], [2, 2], [2, 2], num_classes=5), loss=images(8))
 model_case("bert_tied", lambda: hf.BertForMaskedLM(hf.BertConfig(**SMALL)), loss=words)
 model_case("bert_unused_pooler", lambda: hf.BertModel(hf.BertConfig(**SMALL)), loss=first_output, **UNUSED)
 model_case("bert_frozen_pooler", lambda: frozen(hf.BertModel(hf.BertConfig(**SMALL)), "pooler"), loss=first_output)
-model_case("gpt2", lambda: hf.GPT2LMHeadModel(hf.GPT2Config(**SMALL, bos_token_id=0, eos_token_id=0)), loss=words,
-           tolerance=1e-5)
+model_case(
+    "gpt2",
+    lambda: hf.GPT2LMHeadModel(hf.GPT2Config(**SMALL, bos_token_id=0, eos_token_id=0)),
+    loss=words,
+    tolerance=1e-5,
+)
 # These models compute their norms or their loss in float32.
 language_case = partial(model_case, loss=words, tolerance=1e-5)
 language_case("llama", llama)
 language_case("llama_checkpointed", partial(llama, {"use_reentrant": False}))
 language_case("llama_checkpointed_reentrant", partial(llama, {"use_reentrant": True}))
-language_case("llama_lora",
-              lambda: peft.get_peft_model(llama(), peft.LoraConfig(r=2, target_modules=["q_proj", "v_proj"])))
-language_case("t5", lambda: hf.T5ForConditionalGeneration(hf.T5Config(
-    vocab_size=50, d_model=16, d_kv=8, d_ff=32, num_layers=2, num_heads=2, decoder_start_token_id=0)))
+language_case(
+    "llama_lora", lambda: peft.get_peft_model(llama(), peft.LoraConfig(r=2, target_modules=["q_proj", "v_proj"]))
+)
+language_case(
+    "t5",
+    lambda: hf.T5ForConditionalGeneration(
+        hf.T5Config(vocab_size=50, d_model=16, d_kv=8, d_ff=32, num_layers=2, num_heads=2, decoder_start_token_id=0)
+    ),
+)
 model_case("u_net", lambda: Net(u_net, head=block(), up=layers(4, 32), down=layers(4)))
 model_case("lstm", lambda: mlp(Net(lambda s, x: s.cell(x)[0], cell=nn.LSTM(16, 16, 2))))
 model_case("many_segments", lambda: mlp(nn.Linear(16, 30001), nn.Tanh(), nn.Linear(30001, 16)))
@@ -149,39 +172,82 @@ model_case("module_list", lambda: Net(lambda s, x: sum(each(s.a(x)) for each in 
 model_case("tied_and_frozen", lambda: frozen(tie(mlp(), "4", "0.0"), "1"))
 model_case("shared_by_two_layers", lambda: tie(mlp(), "4", "1.0"))
 model_case("weight_used_elsewhere", lambda: Net(lambda s, x: s.b(s.a(x)) @ s.b[1][0].weight, a=mlp(), b=mlp()))
-model_case("concatenated_weights", lambda: mlp(Net(lambda s, x: x @ torch.cat([*s.parts]), parts=nn.ParameterList(
-    torch.randn(8, 16) for _ in range(2)))))
-model_case("parametrized", lambda: mlp(nn.utils.parametrizations.weight_norm(nn.Linear(16, 16)),
-                                       nn.utils.spectral_norm(nn.Linear(16, 16))))
+model_case(
+    "concatenated_weights",
+    lambda: mlp(
+        Net(lambda s, x: x @ torch.cat([*s.parts]), parts=nn.ParameterList(torch.randn(8, 16) for _ in range(2)))
+    ),
+)
+model_case(
+    "parametrized",
+    lambda: mlp(nn.utils.parametrizations.weight_norm(nn.Linear(16, 16)), nn.utils.spectral_norm(nn.Linear(16, 16))),
+)
 model_case("branch_skipped_on_one_rank", lambda: mlp(Net(lambda s, x: s.a(x) if rank() else x, a=block())), **UNUSED)
 model_case("each_rank_its_expert", lambda: mlp(Net(lambda s, x: s.list[rank() % 2](x), list=layers(2))), **UNUSED)
-model_case("each_rank_its_order", lambda: mlp(Net(lambda s, x: s.list[rank() % 2](s.list[1 - rank() % 2](x)),
-                                                  list=layers(2))))
+model_case(
+    "each_rank_its_order", lambda: mlp(Net(lambda s, x: s.list[rank() % 2](s.list[1 - rank() % 2](x)), list=layers(2)))
+)
 model_case("in_place_relu", lambda: mlp(nn.Unflatten(1, (1, 16)), nn.Linear(16, 16), nn.ReLU(True), nn.Flatten()))
-model_case("scalar_and_empty_parameters", lambda: mlp(Net(
-    lambda s, x: s.scale * x + s.none.sum(), scale=nn.Parameter(torch.tensor(2.0)), none=nn.Parameter(torch.ones(0)))))
+model_case(
+    "scalar_and_empty_parameters",
+    lambda: mlp(
+        Net(
+            lambda s, x: s.scale * x + s.none.sum(),
+            scale=nn.Parameter(torch.tensor(2.0)),
+            none=nn.Parameter(torch.ones(0)),
+        )
+    ),
+)
 model_case("frozen_layers", lambda: frozen(mlp(), "0", "2"))
 model_case("buffer_used_in_training", lambda: mlp(Net(codebook, mean=nn.Buffer(torch.zeros(16)))))
-model_case("random_buffer_outside_the_state_dict", lambda: mlp(Net(lambda s, x: (x @ s.turn).sin(), turn=nn.Buffer(
-    torch.randn(16, 16, generator=torch.Generator().manual_seed(rank())), persistent=False))))
+model_case(
+    "random_buffer_outside_the_state_dict",
+    lambda: mlp(
+        Net(
+            lambda s, x: (x @ s.turn).sin(),
+            turn=nn.Buffer(torch.randn(16, 16, generator=torch.Generator().manual_seed(rank())), persistent=False),
+        )
+    ),
+)
 model_case("forward_clamps_a_weight", lambda: mlp(scaled(clamps)))
-model_case("embedding_with_max_norm", lambda: mlp(Net(lambda s, x: x + s.table(torch.arange(8)),
-                                                      table=nn.Embedding(8, 16, max_norm=1))))
+model_case(
+    "embedding_with_max_norm",
+    lambda: mlp(Net(lambda s, x: x + s.table(torch.arange(8)), table=nn.Embedding(8, 16, max_norm=1))),
+)
 for views in (False, True):
-    model_case("channels_last" + "_and_bucket_views" * views, lambda: tv.DenseNet(4, (1,), 8, num_classes=5).to(
-        memory_format=torch.channels_last), loss=images(16), gradient_as_bucket_view=views)
+    model_case(
+        "channels_last" + "_and_bucket_views" * views,
+        lambda: tv.DenseNet(4, (1,), 8, num_classes=5).to(memory_format=torch.channels_last),
+        loss=images(16),
+        gradient_as_bucket_view=views,
+    )
 model_case("checkpointing", partial(checkpointed, use_reentrant=False))
 model_case("checkpointing_reentrant", partial(checkpointed, use_reentrant=True), gradient_as_bucket_view=True)
 model_case("checkpointing_selective", selective, of_rank(partial(torch.optim.Muon, lr=0.02), 2), of_rank(ADAMW, 1))
 model_case("two_forward_passes", mlp, loss=lambda net: (net(batch()) - net(batch())).square().mean())
-model_case("penalty_on_the_weights", mlp,
-           loss=lambda net: net(batch()).square().mean() + sum(w.square().sum() for w in net.parameters()))
-model_case("penalty_on_the_inputs_gradient", mlp,
-           loss=lambda net: (outputs := net(x := batch().requires_grad_())).mean()
-           + torch.autograd.grad(outputs.square().sum(), x, create_graph=True)[0].square().mean())
+model_case(
+    "penalty_on_the_weights",
+    mlp,
+    loss=lambda net: net(batch()).square().mean() + sum(w.square().sum() for w in net.parameters()),
+)
+model_case(
+    "penalty_on_the_inputs_gradient",
+    mlp,
+    loss=lambda net: (
+        (outputs := net(x := batch().requires_grad_())).mean()
+        + torch.autograd.grad(outputs.square().sum(), x, create_graph=True)[0].square().mean()
+    ),
+)
 model_case("inputs_of_another_class", lambda: mlp(scaled(lambda s, x: x.as_subclass(tv_tensors.Mask) * s.scale)))
-model_case("functional_transform", lambda: mlp(Net(lambda s, x: x + torch.func.vmap(torch.func.grad(
-    lambda row: s.a(row).square().sum() + s.a(row).sum()))(x), a=nn.Sequential(nn.Linear(16, 16), nn.Tanh()))))
+model_case(
+    "functional_transform",
+    lambda: mlp(
+        Net(
+            lambda s, x: x + torch.func.vmap(torch.func.grad(lambda row: s.a(row).square().sum() + s.a(row).sum()))(x),
+            a=nn.Sequential(nn.Linear(16, 16), nn.Tanh()),
+        )
+    ),
+)
 model_case("extension_in_its_layer", lambda: mlp(scaled(lambda s, x: extension(x, s.scale))))
 model_case("torchscript", lambda: mlp(torch.jit.script(block())))
 model_case("parameter_groups", mlp, in_groups)
@@ -231,8 +297,10 @@ CASES["bf16_with_fp32_norms"] = partial(in_bf16, norms=torch.float32)
 
 def changing(t, later):
     """After the first step, the ranks go different ways. The gradients are zeroed, not dropped."""
-    model = t.start(mlp(Net(lambda s, x: (later if s.late else lambda a, b, x: b(a(x)))(*s.list, x), list=layers(2),
-                            late=False)), **UNUSED)
+    model = t.start(
+        mlp(Net(lambda s, x: (later if s.late else lambda a, b, x: b(a(x)))(*s.list, x), list=layers(2), late=False)),
+        **UNUSED,
+    )
     t.optimizer.zero_grad = partial(t.optimizer.zero_grad, False)
     return t.run(after=lambda: setattr(model[2], "late", True))
 

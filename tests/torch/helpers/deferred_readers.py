@@ -24,8 +24,11 @@ def validates(t, early_tensors=1, prepare=lambda model: model.eval(), has_grad=F
     """The embedding has one tensor and each layer has 12. All but so many at the start are deferred."""
     body = nn.TransformerEncoder(nn.TransformerEncoderLayer(16, 2, 32, batch_first=True), 3)
     model = Net(encode, table=nn.Embedding(50, 16), body=body)
-    t.start(model, plan=plan_for(model, [37 - early_tensors, 37], [0]),
-            loss=lambda net: (net(torch.randint(50, (4, 6))) - torch.randn(16)).square().mean())
+    t.start(
+        model,
+        plan=plan_for(model, [37 - early_tensors, 37], [0]),
+        loss=lambda net: (net(torch.randint(50, (4, 6))) - torch.randn(16)).square().mean(),
+    )
     t.run()
     prepare(model)
     with torch.set_grad_enabled(has_grad):
@@ -35,8 +38,9 @@ def validates(t, early_tensors=1, prepare=lambda model: model.eval(), has_grad=F
 CASES["encoder_is_validated"] = validates
 CASES["encoder_with_an_early_layer_is_validated"] = partial(validates, early_tensors=13)
 CASES["encoder_layers_are_validated"] = partial(validates, prepare=lambda model: model.body.layers.eval())
-CASES["frozen_encoder_is_validated"] = partial(validates, prepare=lambda model: model.eval().requires_grad_(False),
-                                               has_grad=True)
+CASES["frozen_encoder_is_validated"] = partial(
+    validates, prepare=lambda model: model.eval().requires_grad_(False), has_grad=True
+)
 
 
 @case
@@ -97,8 +101,11 @@ class Product(torch.autograd.Function):
 
 
 def with_parent(run):
-    return Net(lambda s, x: s.parent(s.first(x)), first=nn.Linear(16, 16, bias=False),
-               parent=Net(run, child=scaled(lambda s, x: x * s.scale)))
+    return Net(
+        lambda s, x: s.parent(s.first(x)),
+        first=nn.Linear(16, 16, bias=False),
+        parent=Net(run, child=scaled(lambda s, x: x * s.scale)),
+    )
 
 
 def reads_then_calls(self, x):
@@ -123,7 +130,8 @@ CASES["extension_with_python_backward"] = partial(reads, run=lambda s, x: Produc
 CASES["extension_then_penalty"] = partial(reads, run=lambda s, x: extension(x, s.child.scale), loss=with_penalty)
 CASES["extension_then_its_layer"] = partial(reads, run=reads_then_calls)
 CASES["extension_only_in_validation"] = partial(
-    reads, run=lambda s, x: s.child(x) if s.training else extension(x, s.child.scale))
+    reads, run=lambda s, x: s.child(x) if s.training else extension(x, s.child.scale)
+)
 model_case("torchscript_then_penalty", lambda: mlp(torch.jit.script(mlp())), FUSED, loss=with_penalty)
 
 
@@ -143,9 +151,11 @@ def in_the_pass(t, parent):
 
 CASES["extension_then_its_layer_later"] = partial(reads_later, read=in_the_pass)
 CASES["extension_before_the_pass"] = partial(
-    reads_later, read=lambda t, parent: t.net(extension(batch(), parent.child.scale)))
+    reads_later, read=lambda t, parent: t.net(extension(batch(), parent.child.scale))
+)
 CASES["extension_in_a_penalty_before_the_pass"] = partial(
-    reads_later, read=lambda t, parent: extension(parent.child.scale, parent.child.scale) + t.net(batch()))
+    reads_later, read=lambda t, parent: extension(parent.child.scale, parent.child.scale) + t.net(batch())
+)
 
 
 class Memory(TorchDispatchMode):

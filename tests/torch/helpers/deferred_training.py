@@ -44,12 +44,21 @@ def plan_for(model, ends, deferred):
     """Returns a plan as `mergewise plan -o` writes it, for tensors that are ready in reverse order of definition."""
     named = [(name, weight) for name, weight in model.named_parameters() if weight.requires_grad][::-1]
     buckets = [{"begin": begin, "end": end} for begin, end in zip([0, *ends], ends, strict=False)]
-    sends = [*(bucket | {"collective": "reduce_scatter" if index in deferred else "all_reduce"}
-               for index, bucket in enumerate(buckets)),
-             {"begin": ends[-1], "end": ends[-1], "collective": "all_reduce", "norm": True},
-             *(buckets[index] | {"collective": "all_gather"} for index in deferred[::-1])]
-    return {"schema": "mergewise/plan/1", "groups": ends, "tensors": [name for name, _ in named],
-            "shapes": [list(weight.shape) for _, weight in named], **({"sends": sends} if deferred else {})}
+    sends = [
+        *(
+            bucket | {"collective": "reduce_scatter" if index in deferred else "all_reduce"}
+            for index, bucket in enumerate(buckets)
+        ),
+        {"begin": ends[-1], "end": ends[-1], "collective": "all_reduce", "norm": True},
+        *(buckets[index] | {"collective": "all_gather"} for index in deferred[::-1]),
+    ]
+    return {
+        "schema": "mergewise/plan/1",
+        "groups": ends,
+        "tensors": [name for name, _ in named],
+        "shapes": [list(weight.shape) for _, weight in named],
+        **({"sends": sends} if deferred else {}),
+    }
 
 
 class Net(nn.Module):

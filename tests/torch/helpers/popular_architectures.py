@@ -14,21 +14,43 @@ from mergewise_export import cli, training
 from mergewise_export.libraries.job import Sizes
 from mergewise_export.libraries.source import find_source
 
-DECODER = {"vocab_size": 300, "hidden_size": 64, "intermediate_size": 64, "num_hidden_layers": 4,
-           "max_position_embeddings": 32}
+DECODER = {
+    "vocab_size": 300,
+    "hidden_size": 64,
+    "intermediate_size": 64,
+    "num_hidden_layers": 4,
+    "max_position_embeddings": 32,
+}
 # These are the changes that make a default config small enough for a real pass.
 SMALL = {
-    "llama4": {"text_config": {**DECODER, "intermediate_size_mlp": 64}, "image_token_index": 299,
-               "vision_config": {"num_hidden_layers": 2, "image_size": 56, "intermediate_size": 3072,
-                                 "vision_output_dim": 64, "projector_input_dim": 64, "projector_output_dim": 64}},
+    "llama4": {
+        "text_config": {**DECODER, "intermediate_size_mlp": 64},
+        "image_token_index": 299,
+        "vision_config": {
+            "num_hidden_layers": 2,
+            "image_size": 56,
+            "intermediate_size": 3072,
+            "vision_output_dim": 64,
+            "projector_input_dim": 64,
+            "projector_output_dim": 64,
+        },
+    },
     "gemma3_text": DECODER,
     "phi3": {**DECODER, "pad_token_id": 0, "eos_token_id": 2},
     "qwen3_moe": {**DECODER, "moe_intermediate_size": 32, "num_experts": 16},
     "mixtral": DECODER,
-    "deepseek_v3": {**DECODER, "moe_intermediate_size": 32, "n_routed_experts": 16, "q_lora_rank": 16,
-                    "kv_lora_rank": 16},
-    "qwen2_audio": {"text_config": {**DECODER, "model_type": "qwen2"}, "audio_token_index": 299,
-                    "audio_config": {"encoder_layers": 1, "max_source_positions": 20}},
+    "deepseek_v3": {
+        **DECODER,
+        "moe_intermediate_size": 32,
+        "n_routed_experts": 16,
+        "q_lora_rank": 16,
+        "kv_lora_rank": 16,
+    },
+    "qwen2_audio": {
+        "text_config": {**DECODER, "model_type": "qwen2"},
+        "audio_token_index": 299,
+        "audio_config": {"encoder_layers": 1, "max_source_positions": 20},
+    },
     "modernbert": {"num_hidden_layers": 3},
     "t5": {"num_layers": 1, "vocab_size": 300},
     "whisper": {"max_source_positions": 20},
@@ -38,8 +60,14 @@ SMALL = {
     "FluxTransformer2DModel": {"num_layers": 1, "num_single_layers": 1, "num_attention_heads": 1},
     "WanTransformer3DModel": {"num_layers": 2, "num_attention_heads": 1, "ffn_dim": 32},
 }
-SMALL_IMAGES = {"UNet2DConditionModel": 128, "FluxTransformer2DModel": 64, "WanTransformer3DModel": 32, "rt_detr": 160,
-                "convnext_tiny": 64, "efficientnet_b0": 64}
+SMALL_IMAGES = {
+    "UNet2DConditionModel": 128,
+    "FluxTransformer2DModel": 64,
+    "WanTransformer3DModel": 32,
+    "rt_detr": 160,
+    "convnext_tiny": 64,
+    "efficientnet_b0": 64,
+}
 
 
 def write(library: str, name: str, directory: Path, changes: dict) -> str:

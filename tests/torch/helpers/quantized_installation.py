@@ -17,9 +17,44 @@ from torch.nn.parallel import DistributedDataParallel
 
 SHAPES = [(33, 31), (7,), (1100,)]
 NAMES = ["seed", "Seed", "topology", "TOPOLOGY", "memory", "density", "seeds", ""]
-VALUES = ["run", "RUN", "auto", "Flat", "hierarchical", "none", "residual", "", "0", "-0", "007", "-1", "+1", "1.0",
-          "1.", ".5", "1.5", "1e6", "1E+3", "1e", "1e-3", "1e400", "1_000", "0x10", "1k", "inf", "nan", "\u0661", "=",
-          str(2**53 + 1), str(9 * 10**18), str(9 * 10**18 + 1), str(2**63), "9e18", "9.1e18", "1 2"]
+VALUES = [
+    "run",
+    "RUN",
+    "auto",
+    "Flat",
+    "hierarchical",
+    "none",
+    "residual",
+    "",
+    "0",
+    "-0",
+    "007",
+    "-1",
+    "+1",
+    "1.0",
+    "1.",
+    ".5",
+    "1.5",
+    "1e6",
+    "1E+3",
+    "1e",
+    "1e-3",
+    "1e400",
+    "1_000",
+    "0x10",
+    "1k",
+    "inf",
+    "nan",
+    "\u0661",
+    "=",
+    str(2**53 + 1),
+    str(9 * 10**18),
+    str(9 * 10**18 + 1),
+    str(2**63),
+    "9e18",
+    "9.1e18",
+    "1 2",
+]
 
 
 @contextlib.contextmanager

@@ -28,7 +28,7 @@ def _awkward(rows, elements, draw):
     values = torch.randn(rows, elements, generator=torch.Generator().manual_seed(draw.getrandbits(32)))
     values[:, ::2] *= 0.5 ** (torch.arange(0, elements, 2) % 50)
     for begin in range(0, elements, 300):
-        values[:, begin:begin + 300] *= draw.choice([1, 1, 1e-5, 1e-31, 1e-37, 1e-42, 5e37, 0])
+        values[:, begin : begin + 300] *= draw.choice([1, 1, 1e-5, 1e-31, 1e-37, 1e-42, 5e37, 0])
     for special in (math.nan, math.inf, -math.inf, LARGEST, -LARGEST) if elements > 1000 else ():
         values[draw.randrange(rows), draw.randrange(elements)] = special
     return values
@@ -38,10 +38,19 @@ def _all_stages(kernels, values, first, count, seed, step):
     layout, rows = kernels.layout, len(values)
     message, some, reduced = (kernels.new_shares(shares).fill_(0xAB) for shares in (layout.shares, count, 1))
     kernels.encode(values[0], message, seed=seed, step=step, sender=3)
-    kernels.encode(values[:, layout.span(first, count)].contiguous(), some, seed=seed, step=step, sender=1,
-                   first_share=first, share_count=count, scale=1 / rows)
-    kernels.reduce(torch.stack([message[first], some[0], some[0]]), reduced, seed=seed, step=step, share=first,
-                   divisor=rows)
+    kernels.encode(
+        values[:, layout.span(first, count)].contiguous(),
+        some,
+        seed=seed,
+        step=step,
+        sender=1,
+        first_share=first,
+        share_count=count,
+        scale=1 / rows,
+    )
+    kernels.reduce(
+        torch.stack([message[first], some[0], some[0]]), reduced, seed=seed, step=step, share=first, divisor=rows
+    )
     decoded = torch.full((layout.elements,), 7.0, dtype=values.dtype)
     kernels.decode(message, decoded, mean=step % 2 == 0)
     return message, some, reduced, decoded.isnan(), decoded.float().nan_to_num().view(torch.int32)
@@ -68,8 +77,12 @@ def the_reference_is_close_to_the_true_mean_and_unbiased():
     for bits, most in ((8, 0.03), (4, 0.35)):
         kernels = PortableKernels(Layout(bits, [1300, 700], 4))
         for topology in (None, Topology.of("abab")):
-            errors = torch.stack([simulated_all_reduce(kernels, gradients, seed=1, step=step, topology=topology) - true
-                                  for step in range(25)])
+            errors = torch.stack(
+                [
+                    simulated_all_reduce(kernels, gradients, seed=1, step=step, topology=topology) - true
+                    for step in range(25)
+                ]
+            )
             assert errors.norm(dim=1).max() < most * true.norm()
             # The mean of 25 independent errors has a fifth of their size.
             assert errors.mean(0).norm() < 0.23 * errors.norm(dim=1).mean()
@@ -158,9 +171,13 @@ def _cost_of_a_bucket(bits, dtype, tensors, hosts, per_host):
 @on_ranks(1)
 def pytorchs_operations_are_few_and_take_little_memory_for_any_tensors_and_ranks():
     for bits, dtype, tensors, hosts, per_host in (
-            (8, torch.float32, 1, 2, 1), (4, torch.float32, 500, 3, 1),
-            (8, torch.float32, 24, 64, 1), (4, torch.float32, 24, 8, 8), (4, torch.bfloat16, 24, 2, 1),
-            (4, torch.bfloat16, 24, 5, 1)):
+        (8, torch.float32, 1, 2, 1),
+        (4, torch.float32, 500, 3, 1),
+        (8, torch.float32, 24, 64, 1),
+        (4, torch.float32, 24, 8, 8),
+        (4, torch.bfloat16, 24, 2, 1),
+        (4, torch.bfloat16, 24, 5, 1),
+    ):
         counted = _cost_of_a_bucket(bits, dtype, tensors, hosts, per_host)
         assert 100 < counted.operations <= 400 + hosts * per_host, (bits, dtype, hosts, counted.operations)
         assert 10e6 < counted.peak < (59e6 if dtype == torch.float32 else 76e6), (bits, dtype, hosts, counted.peak)

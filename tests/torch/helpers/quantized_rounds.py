@@ -25,8 +25,7 @@ MIXED = [(33, 31), (7,), (1,), (300,), (2050,), (129,)]
 
 def _before(kernel, action):
     original = getattr(NativeKernels, kernel)
-    return mock.patch.object(NativeKernels, kernel,
-                             lambda *arguments, **more: (action(), original(*arguments, **more)))
+    return mock.patch.object(NativeKernels, kernel, lambda *arguments, **more: (action(), original(*arguments, **more)))
 
 
 def _trains_with_jitter(hosts):
@@ -44,8 +43,13 @@ def _trains_with_jitter(hosts):
     for parameter in list(model.parameters())[::3]:
         parameter.register_hook(own_collective)
     ddp, state = hooked(model, "int8")
-    with on_hosts(hosts), _before("encode", pause), _before("reduce", pause), _before("decode", pause), \
-            mock.patch.object(transfer, "SMALLEST_PIECE", 50):
+    with (
+        on_hosts(hosts),
+        _before("encode", pause),
+        _before("reduce", pause),
+        _before("decode", pause),
+        mock.patch.object(transfer, "SMALLEST_PIECE", 50),
+    ):
         found = [means(ddp, drawn(model, step)) for step in range(8)]
     for step, mean in enumerate(found):
         assert_equal(mean, reference(model, step, hosts=hosts), step)
@@ -71,8 +75,12 @@ def equal_buckets_with_jitter_give_the_reference_on_two_hosts():
 
 @on_ranks(4)
 def the_bits_do_not_depend_on_the_plan_on_two_hosts_of_two_ranks():
-    for bits, hosts, wanted in [(8, "aabb", "auto"), (4, "abba", "auto"), (4, "aabb", "flat"),
-                                (8, "aaaa", "hierarchical")]:
+    for bits, hosts, wanted in [
+        (8, "aabb", "auto"),
+        (4, "abba", "auto"),
+        (4, "aabb", "flat"),
+        (8, "aaaa", "hierarchical"),
+    ]:
         expected, plans = reference(Dictated(MIXED), 1, bits=bits, hosts=hosts, wanted=wanted), set()
         for cap in (1e-6, 0.005, 25):
             ddp, state = hooked(Dictated(MIXED), f"int{bits}", {"bucket_cap_mb": cap}, topology=wanted)
@@ -93,8 +101,12 @@ def buckets_smaller_than_the_number_of_ranks_as_sum_and_mean_on_both_transports(
             all_reduce = QuantizedAllReduce(connected, 4, sizes)
             gradients = torch.randn(4, sum(sizes), generator=generator)
             found = all_reduce.start(gradients[dist.get_rank()].clone(), seed=5, step=6, mean=mean).wait()
-            assert torch.equal(found, simulated_all_reduce(all_reduce.kernels, list(gradients), seed=5, step=6,
-                                                           topology=connected.topology, mean=mean)), (hosts, sizes)
+            assert torch.equal(
+                found,
+                simulated_all_reduce(
+                    all_reduce.kernels, list(gradients), seed=5, step=6, topology=connected.topology, mean=mean
+                ),
+            ), (hosts, sizes)
 
 
 @on_ranks(4)
@@ -113,8 +125,11 @@ def hosts_exchange_only_their_slices_and_their_ranks_the_gradients_own_type():
             assert_equal(means(ddp, drawn(ddp.module, 0)), reference(ddp.module, 0, hosts=hosts), dtype)
         # The two ranks of a host send 2 (H - 1) / H = 1 message between them.
         assert state.bytes_sent == 130 * 64
-        assert sent == {(False, torch.uint8): 130 * 32, (True, torch.uint8): 130 * 32,
-                        (True, dtype): 128 * 32 * torch.finfo(dtype).bits // 8}, sent
+        assert sent == {
+            (False, torch.uint8): 130 * 32,
+            (True, torch.uint8): 130 * 32,
+            (True, dtype): 128 * 32 * torch.finfo(dtype).bits // 8,
+        }, sent
 
 
 @on_ranks(5)
@@ -129,12 +144,17 @@ def collectives_on_a_subgroup_name_only_the_needed_peers_and_are_built_once():
     with mock.patch.object(dist, "batch_isend_irecv", wraps=dist.batch_isend_irecv) as batched:
         for step in range(2):
             found = all_reduce.start(gradients[group.rank()].clone(), seed=5, step=step).wait()
-            assert torch.equal(found, simulated_all_reduce(all_reduce.kernels, list(gradients), seed=5, step=step,
-                                                           topology=Topology.of("aabb")))
+            assert torch.equal(
+                found,
+                simulated_all_reduce(
+                    all_reduce.kernels, list(gradients), seed=5, step=step, topology=Topology.of("aabb")
+                ),
+            )
     batches = [call.args[0] for call in batched.call_args_list]
     neighbour, partner = {0: (1, 3), 1: (0, 4), 3: (4, 0), 4: (3, 1)}[rank]
     assert [[one.peer for one in batch] for batch in batches] == 2 * [
-        [peer, peer] for peer in (neighbour, partner, partner, neighbour)]
+        [peer, peer] for peer in (neighbour, partner, partner, neighbour)
+    ]
     assert all(first is second for first, second in zip(batches[1:4], batches[5:], strict=True))
 
 
@@ -171,8 +191,10 @@ def ranks_outside_of_the_group_call_nothing():
     if dist.get_rank() in members:
         ddp, _ = hooked(Dictated(MIXED), "int8", {"process_group": group})
         for step in range(2):
-            assert_equal(means(ddp, drawn(ddp.module, step)),
-                         reference(ddp.module, step, [drawn(ddp.module, step, rank) for rank in members]))
+            assert_equal(
+                means(ddp, drawn(ddp.module, step)),
+                reference(ddp.module, step, [drawn(ddp.module, step, rank) for rank in members]),
+            )
     dist.barrier(dist.new_group())  # The ranks still agree on the name of their next group.
 
 
@@ -263,8 +285,10 @@ def _survives(hosts):
             means(ddp, drawn(ddp.module, step))
     dist.barrier()
     *survivors, last = range(len(hosts))
-    with _before("reduce", lambda: dist.get_rank() == last and os._exit(0)), \
-            raises(RuntimeError, "the quantized all-reduce failed, perhaps because another rank has ended"):
+    with (
+        _before("reduce", lambda: dist.get_rank() == last and os._exit(0)),
+        raises(RuntimeError, "the quantized all-reduce failed, perhaps because another rank has ended"),
+    ):
         means(ddp, drawn(ddp.module, 3))
     announce(f"raised {dist.get_rank()}")
     wait_for(*(f"raised {rank}" for rank in survivors))

@@ -57,10 +57,18 @@ def a_scaler_clipping_and_accumulation_need_no_argument_and_raise_no_warning():
             scaler.scale(ddp(second)).backward()
             state.state_dict()
             if step != 2:
-                sums = [{name: scale * (one + drawn(model, step + 50, rank)[name])
-                         for name, one in drawn(model, step, rank).items()} for rank in (0, 1)]
-                assert_equal({name: parameter.grad for name, parameter in model.named_parameters()},
-                             reference(model, step, sums, checksum=checksum), step)
+                sums = [
+                    {
+                        name: scale * (one + drawn(model, step + 50, rank)[name])
+                        for name, one in drawn(model, step, rank).items()
+                    }
+                    for rank in (0, 1)
+                ]
+                assert_equal(
+                    {name: parameter.grad for name, parameter in model.named_parameters()},
+                    reference(model, step, sums, checksum=checksum),
+                    step,
+                )
             scaler.unscale_(optimizer)
             torch.nn.utils.clip_grad_norm_(model.parameters(), 0.01)
             scaler.step(optimizer)
@@ -81,7 +89,7 @@ def unused_parameters_and_join_need_no_argument():
     model = Dictated(SHAPES)
     ddp, state = hooked(model, "int4", {"find_unused_parameters": True})
     with ddp.join():
-        found = [means(ddp, given(step, dist.get_rank())) for step in range(dist.get_rank()**2 + 1)]
+        found = [means(ddp, given(step, dist.get_rank())) for step in range(dist.get_rank() ** 2 + 1)]
     for step, mean in enumerate(found):
         expected = reference(model, step, [given(step, rank) for rank in range(3)], bits=4)
         assert not expected.pop("p1").any()
@@ -100,7 +108,7 @@ def other_options_of_ddp_change_no_bit():
 
 @on_ranks(2)
 def gradients_of_16_bits_stay_finite_and_those_of_64_exact():
-    for dtype in (torch.float16, torch.bfloat16, torch.float64)[::1 if torch.__version__ >= "2.1" else 2]:
+    for dtype in (torch.float16, torch.bfloat16, torch.float64)[:: 1 if torch.__version__ >= "2.1" else 2]:
         ddp, _ = hooked(Dictated(SHAPES).to(dtype), "int8")
         model = ddp.module
         exact = {name: (one + drawn(model, 0, 1)[name]) / 2 for name, one in drawn(model, 0, 0).items()}
@@ -132,8 +140,11 @@ def the_first_ranks_state_resumes_all_bit_for_bit():
             expected = _train(whole, [step])
         dist.broadcast_object_list(saved, 0)
         counters = state.steps, state.lossy_steps, state.bytes_sent
-        for step, (ddp, its) in [(2, hooked(Dictated(SHAPES), "int8", start=start)), (4, (whole, state)),
-                                 (0, (whole, state))]:
+        for step, (ddp, its) in [
+            (2, hooked(Dictated(SHAPES), "int8", start=start)),
+            (4, (whole, state)),
+            (0, (whole, state)),
+        ]:
             ddp.module.load_state_dict(saved[step][0])
             its.load_state_dict(saved[step][1])
             assert_equal(_train(ddp, range(step, 5)), expected, (start, step))
@@ -167,8 +178,12 @@ def states_and_ranks_that_do_not_fit_are_rejected():
     state.load_state_dict(other, drop_residuals=True)
     state.load_state_dict({**state.state_dict(), "checksum": dist.get_rank()})
     assert "the checksum of the starting weights is 0 on rank 0 and 1 on rank 1" in state.check_ranks()
-    for what, specs in [("the compressor", ("int8", "int4")), ("the compressor", ("topk", "int8")),
-                        ("seed", ("int8", "int8,seed=1")), ("topology", ("int8", "int8,topology=flat"))]:
+    for what, specs in [
+        ("the compressor", ("int8", "int4")),
+        ("the compressor", ("topk", "int8")),
+        ("seed", ("int8", "int8,seed=1")),
+        ("topology", ("int8", "int8,topology=flat")),
+    ]:
         ddp, state = hooked(Dictated(SHAPES), specs[dist.get_rank()])
         with raises((CompressionError, RuntimeError), f"hooks differ, as {what} is"):
             means(ddp, drawn(ddp.module, 0))
@@ -178,8 +193,11 @@ def states_and_ranks_that_do_not_fit_are_rejected():
 @on_ranks(2)
 def a_rank_without_kernels_says_so_once_and_gets_the_same_bits():
     refused = mock.patch.object(library, "check_device", side_effect=CompressionError("the GPU is too old"))
-    with refused if dist.get_rank() == 1 else contextlib.nullcontext(), our_warnings() as warned, \
-            mock.patch.object(PortableKernels, "_reduce", autospec=True, side_effect=PortableKernels._reduce) as ran:
+    with (
+        refused if dist.get_rank() == 1 else contextlib.nullcontext(),
+        our_warnings() as warned,
+        mock.patch.object(PortableKernels, "_reduce", autospec=True, side_effect=PortableKernels._reduce) as ran,
+    ):
         ddp, _ = hooked(Dictated(SHAPES), "int4")
         found = [means(ddp, drawn(ddp.module, step)) for step in range(2)]
     assert len(warned) == ran.called == dist.get_rank()
@@ -192,16 +210,23 @@ def the_hook_holds_the_bytes_that_it_states():
     for wanted, dtype in [("flat", torch.float32), ("hierarchical", torch.float16)]:
         ddp, state = hooked(Dictated([(128 * 512,)] * 2).to(dtype), "int8", topology=wanted)
         _train(ddp, range(2))
-        held = sum(tensor.numel() * tensor.element_size() for _, exchange in state._exchanges.values()
-                   for tensor in vars(exchange._all_reduce._buffers).values())
-        stated = footprint.hook_bytes(state.settings, [[parameter] for parameter in ddp.parameters()], 2, scaled=False,
-                                      topology=Topology.of("aa", wanted))
+        held = sum(
+            tensor.numel() * tensor.element_size()
+            for _, exchange in state._exchanges.values()
+            for tensor in vars(exchange._all_reduce._buffers).values()
+        )
+        stated = footprint.hook_bytes(
+            state.settings,
+            [[parameter] for parameter in ddp.parameters()],
+            2,
+            scaled=False,
+            topology=Topology.of("aa", wanted),
+        )
         assert held == stated.held < stated.peak, (wanted, held, stated)
 
 
 def _tuned(spec, rounds_ns_per_byte, steps=40, dense_ns_per_byte=1e6):
-    """The real measurements are made, and then replaced. A dense byte takes 1 ms, and a compressed step half the time.
-    """
+    """The real measurements are made, and then replaced. A dense byte takes 1 ms, and a compressed step half the time."""
     advance, all_reduce = search.Search.advance, search.all_reduce_costs
     collective = compression_costs.collective_costs
 
@@ -210,15 +235,22 @@ def _tuned(spec, rounds_ns_per_byte, steps=40, dense_ns_per_byte=1e6):
         return self.asked
 
     def dictated(measure, ns_per_byte):
-        return lambda *arguments, **options: {name: [(size, ns_per_byte * size) for size, _ in points]
-                                              for name, points in measure(*arguments, **options).items()}
+        return lambda *arguments, **options: {
+            name: [(size, ns_per_byte * size) for size, _ in points]
+            for name, points in measure(*arguments, **options).items()
+        }
 
     model, said = Dictated(SHAPES), io.StringIO()
-    with mock.patch.multiple(search.Search, advance=noting, timings=lambda self: [
-            search.Timing(5e5 if candidate else 1e6, 1e5) for candidate in self.asked]), \
-            mock.patch.multiple(search, PLANNER_WAIT=100, all_reduce_costs=dictated(all_reduce, dense_ns_per_byte)), \
-            mock.patch.object(compression_costs, "collective_costs", dictated(collective, rounds_ns_per_byte)), \
-            contextlib.redirect_stdout(said):
+    with (
+        mock.patch.multiple(
+            search.Search,
+            advance=noting,
+            timings=lambda self: [search.Timing(5e5 if candidate else 1e6, 1e5) for candidate in self.asked],
+        ),
+        mock.patch.multiple(search, PLANNER_WAIT=100, all_reduce_costs=dictated(all_reduce, dense_ns_per_byte)),
+        mock.patch.object(compression_costs, "collective_costs", dictated(collective, rounds_ns_per_byte)),
+        contextlib.redirect_stdout(said),
+    ):
         tuning, ddp = tune(model, compress=spec, steps=steps), DistributedDataParallel(model)
         with torch.autocast("cpu", torch.float16):
             found = [means(ddp, drawn(model, step)) for step in range(steps + 2)]
@@ -263,9 +295,11 @@ def tune_opens_no_connection_if_even_a_free_exchange_would_not_gain():
 @on_ranks(1)
 def nccls_buffers_follow_the_peers_their_links_and_the_limit_of_channels():
     def gigabytes(hosts, visible=8, is_linked=True, **environment):
-        with mock.patch.object(torch.cuda, "device_count", return_value=visible), \
-                mock.patch.object(torch.cuda, "can_device_access_peer", return_value=is_linked), \
-                mock.patch.dict(os.environ, environment):
+        with (
+            mock.patch.object(torch.cuda, "device_count", return_value=visible),
+            mock.patch.object(torch.cuda, "can_device_access_peer", return_value=is_linked),
+            mock.patch.dict(os.environ, environment),
+        ):
             return round(nccl_memory.connection_bytes(list(hosts), 0, torch.device("cuda", 0)) / 1e9, 1)
 
     assert gigabytes("a" * 8) == gigabytes("a" * 8, visible=1, is_linked=False) == 2.8

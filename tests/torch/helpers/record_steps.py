@@ -45,9 +45,13 @@ def floats(batch):
     return torch.ones(batch, 4)
 
 
-JOBS = {"texts": (lambda: Texts(4, 8), lambda batch: (["a text"] * batch,)),
-        "own loss": (lambda: TwoOutputs(False), floats), "auxiliary loss": (lambda: TwoOutputs(True), floats),
-        "training step": (Coder, lambda batch: {"image": floats(batch)}), "forward's inputs": (Coder, floats)}
+JOBS = {
+    "texts": (lambda: Texts(4, 8), lambda batch: (["a text"] * batch,)),
+    "own loss": (lambda: TwoOutputs(False), floats),
+    "auxiliary loss": (lambda: TwoOutputs(True), floats),
+    "training step": (Coder, lambda batch: {"image": floats(batch)}),
+    "forward's inputs": (Coder, floats),
+}
 
 
 def record(name):

@@ -50,8 +50,11 @@ def loaded():
 def record(forward, file):
     trunk.requires_grad_(True)
     optimizer = torch.optim.SGD(head.parameters(), lr=0.01)
-    with profile(record_shapes=True, schedule=schedule(wait=1, warmup=1, active=3, repeat=1),
-                 on_trace_ready=lambda done: done.export_chrome_trace(str(file))) as profiler:
+    with profile(
+        record_shapes=True,
+        schedule=schedule(wait=1, warmup=1, active=3, repeat=1),
+        on_trace_ready=lambda done: done.export_chrome_trace(str(file)),
+    ) as profiler:
         for _ in range(5):
             forward().sum().backward()
             optimizer.step()
@@ -74,10 +77,17 @@ def record_lightning(file, accumulation):
         def configure_optimizers(self):
             return torch.optim.SGD(self.head.parameters(), lr=0.01)
 
-    profiler = PyTorchProfiler(file.parent / file.stem, record_shapes=True,
-                               schedule=schedule(wait=1, warmup=1, active=5, repeat=1))
-    trainer = lightning.Trainer(accelerator="cpu", max_epochs=1, profiler=profiler, logger=False,
-                                accumulate_grad_batches=accumulation, enable_checkpointing=False)
+    profiler = PyTorchProfiler(
+        file.parent / file.stem, record_shapes=True, schedule=schedule(wait=1, warmup=1, active=5, repeat=1)
+    )
+    trainer = lightning.Trainer(
+        accelerator="cpu",
+        max_epochs=1,
+        profiler=profiler,
+        logger=False,
+        accumulate_grad_batches=accumulation,
+        enable_checkpointing=False,
+    )
     trainer.fit(Probe(), DataLoader(torch.randn(40, 2, 8), batch_size=4))
     (written,) = (file.parent / file.stem).glob("*.json")
     written.rename(file)

@@ -25,8 +25,10 @@ TOP_K = "topk,density=0.25"
 ERRORS = ("BucketError", "CompressionError", "PlanError", "UnusedParameterError")
 FUNCTIONS = ("tune", "find_buckets", "compression", "load_plan")
 # With a strategy, the result of tune() does not depend on timings.
-SEARCHES = {"dense": {"steps": 10, "strategy": "single"},
-            "compressed": {"steps": 12, "strategy": "omgs", "compress": TOP_K}}
+SEARCHES = {
+    "dense": {"steps": 10, "strategy": "single"},
+    "compressed": {"steps": 12, "strategy": "omgs", "compress": TOP_K},
+}
 QUANTIZED = ("int8", "int4")  # The oldest saved objects have neither these nor compress_gradients().
 
 
@@ -60,8 +62,9 @@ def quantized_calls():
     ddp = DistributedDataParallel(new_model())
     yield "tuned_int8", ddp, partial(mergewise_torch.tune, ddp, 12, "omgs", compress="int8")
     groups = [dist.group.WORLD, [dist.new_group([rank]) for rank in range(2)][RANK]]
-    model = fully_shard(new_model(), mesh=DeviceMesh.from_group(groups, "cpu", [[0], [1]],
-                                                                mesh_dim_names=("replicate", "shard")))
+    model = fully_shard(
+        new_model(), mesh=DeviceMesh.from_group(groups, "cpu", [[0], [1]], mesh_dim_names=("replicate", "shard"))
+    )
     yield "hsdp_int8", model, partial(mergewise_torch.compress_gradients, model, "int8")
 
 
@@ -122,10 +125,17 @@ def write(golden):
     train(ddp, 3)
     dump("ddp_with_hook", ddp)
     torch.save(state.state_dict(), golden / f"compression-rank{RANK}.pt")
-    dump("objects", {"state": state, "hook": hook, "settings": state.settings,
-                     "plan": mergewise_torch.Plan((("a", "b"), ("c",)), "plan.json", ((1,), (2,), (3,))),
-                     **{name: getattr(mergewise_torch, name)("message") for name in ERRORS},
-                     **{name: getattr(mergewise_torch, name) for name in FUNCTIONS}})
+    dump(
+        "objects",
+        {
+            "state": state,
+            "hook": hook,
+            "settings": state.settings,
+            "plan": mergewise_torch.Plan((("a", "b"), ("c",)), "plan.json", ((1,), (2,), (3,))),
+            **{name: getattr(mergewise_torch, name)("message") for name in ERRORS},
+            **{name: getattr(mergewise_torch, name) for name in FUNCTIONS},
+        },
+    )
 
 
 def load_pickles(golden):
@@ -137,17 +147,22 @@ def load_pickles(golden):
     for name, model in models.items():
         train(model, 1)
         tuning = getattr(getattr(model, "module", model), "tuning", None)
-        found[name] = {"trains": all(parameter.grad is not None for parameter in model.parameters()),
-                       "tuning": asdict(tuning) if isinstance(tuning, mergewise_torch.Tuning) else None}
+        found[name] = {
+            "trains": all(parameter.grad is not None for parameter in model.parameters()),
+            "tuning": asdict(tuning) if isinstance(tuning, mergewise_torch.Tuning) else None,
+        }
     objects, (_, state, hook) = read("objects"), hooked_ddp()
     found["objects"] = {
         "state": type(objects["state"]) is type(pickle.loads(pickle.dumps(state))),
         "hook": objects["hook"] is hook,
         "settings": objects["settings"] == state.settings,
         "plan": isinstance(objects["plan"], mergewise_torch.Plan) and objects["plan"].groups == (("a", "b"), ("c",)),
-        **{name: type(objects[name]) is getattr(mergewise_torch, name) and str(objects[name]) == "message"
-           for name in ERRORS},
-        **{name: objects[name] is getattr(mergewise_torch, name) for name in FUNCTIONS}}
+        **{
+            name: type(objects[name]) is getattr(mergewise_torch, name) and str(objects[name]) == "message"
+            for name in ERRORS
+        },
+        **{name: objects[name] is getattr(mergewise_torch, name) for name in FUNCTIONS},
+    }
     return found
 
 

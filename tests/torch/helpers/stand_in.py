@@ -36,8 +36,10 @@ class StandIn(nn.Module):
             run = list(run)
             if child is None:
                 self.calls.append(run[::-1])
-                members += [(tensor["registered"], _last_part(tensor), nn.Parameter(torch.zeros(tensor["shape"])))
-                            for tensor in run]
+                members += [
+                    (tensor["registered"], _last_part(tensor), nn.Parameter(torch.zeros(tensor["shape"])))
+                    for tensor in run
+                ]
             else:
                 self.calls.append(child)
                 members.append((min(tensor["registered"] for tensor in run), child, StandIn(run, depth + 1)))

@@ -16,8 +16,10 @@ import virtual_clock
 from deferred_training import plan_for
 from torch import nn
 
-OPTIMIZERS = {"sgd": lambda weights: torch.optim.SGD(weights, 0.01, momentum=0.9, foreach=True),
-              "adamw": lambda weights: torch.optim.AdamW(weights, foreach=True)}
+OPTIMIZERS = {
+    "sgd": lambda weights: torch.optim.SGD(weights, 0.01, momentum=0.9, foreach=True),
+    "adamw": lambda weights: torch.optim.AdamW(weights, foreach=True),
+}
 
 
 class Layer(nn.Module):
@@ -58,9 +60,12 @@ def measure(tensors, buckets, optimizer, rounds):
     for clock, (plain, deferred) in times.items() if dist.get_rank() == 0 else ():
         low, ratio, high = statistics.quantiles([ours / ddp for ddp, ours in zip(plain, deferred, strict=True)])
         added = statistics.median(ours - ddp for ddp, ours in zip(plain, deferred, strict=True))
-        print(f"{tensors} tensors, {buckets} buckets, {optimizer}, {clock.__name__}: "
-              f"DDP {statistics.median(plain):.1f} ms, the call {added:+.1f} ms, "
-              f"{ratio:.2f} times (quartiles {low:.2f} and {high:.2f})", flush=True)
+        print(
+            f"{tensors} tensors, {buckets} buckets, {optimizer}, {clock.__name__}: "
+            f"DDP {statistics.median(plain):.1f} ms, the call {added:+.1f} ms, "
+            f"{ratio:.2f} times (quartiles {low:.2f} and {high:.2f})",
+            flush=True,
+        )
 
 
 if __name__ == "__main__":

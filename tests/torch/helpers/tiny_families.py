@@ -11,14 +11,24 @@ TEXT = {**LAYERS, "vocab_size": WORDS, "max_position_embeddings": 16}
 DECODER = {**TEXT, "num_key_value_heads": 2, "head_dim": 32}
 VISION = {**LAYERS, "image_size": 16, "patch_size": 8}
 BERT = {**TEXT, "hidden_dropout_prob": 0.0, "attention_probs_dropout_prob": 0.0}
-BART = {"vocab_size": WORDS, "d_model": 64, "dropout": 0.0, "attention_dropout": 0.0, "max_position_embeddings": 16,
-        **{f"{side}_{key}": value for side in ("encoder", "decoder")
-           for key, value in {"layers": 3, "attention_heads": 2, "ffn_dim": 256, "layerdrop": 0.0}.items()}}
+BART = {
+    "vocab_size": WORDS,
+    "d_model": 64,
+    "dropout": 0.0,
+    "attention_dropout": 0.0,
+    "max_position_embeddings": 16,
+    **{
+        f"{side}_{key}": value
+        for side in ("encoder", "decoder")
+        for key, value in {"layers": 3, "attention_heads": 2, "ffn_dim": 256, "layerdrop": 0.0}.items()
+    },
+}
 
 
 def blocks():
-    return nn.Sequential(*(nn.TransformerEncoderLayer(64, 2, 256, 0.0, "gelu", batch_first=True, norm_first=True)
-                           for _ in range(6)))
+    return nn.Sequential(
+        *(nn.TransformerEncoderLayer(64, 2, 256, 0.0, "gelu", batch_first=True, norm_first=True) for _ in range(6))
+    )
 
 
 class TiedGpt(nn.Module):
@@ -58,8 +68,17 @@ def dit_with_lora(in_place=True):
     import peft
 
     model = diffusers.SD3Transformer2DModel(
-        sample_size=4, in_channels=4, out_channels=4, num_layers=12, attention_head_dim=16, num_attention_heads=4,
-        joint_attention_dim=16, caption_projection_dim=64, pooled_projection_dim=16, pos_embed_max_size=4)
+        sample_size=4,
+        in_channels=4,
+        out_channels=4,
+        num_layers=12,
+        attention_head_dim=16,
+        num_attention_heads=4,
+        joint_attention_dim=16,
+        caption_projection_dim=64,
+        pooled_projection_dim=16,
+        pos_embed_max_size=4,
+    )
     adapter = peft.LoraConfig(r=4, target_modules=["to_q", "to_v"], init_lora_weights=False)
     if not in_place:
         return peft.get_peft_model(model, adapter)
@@ -69,8 +88,15 @@ def dit_with_lora(in_place=True):
 
 def resnet():
     """With ReLU and max pooling, the last bit of an activation would decide where its gradient goes."""
-    model = library("ResNetForImageClassification", embedding_size=64, hidden_sizes=[64], depths=[6],
-                    layer_type="basic", hidden_act="gelu", num_labels=100)()
+    model = library(
+        "ResNetForImageClassification",
+        embedding_size=64,
+        hidden_sizes=[64],
+        depths=[6],
+        layer_type="basic",
+        hidden_act="gelu",
+        num_labels=100,
+    )()
     model.resnet.embedder.pooler = nn.AvgPool2d(2)
     for module in model.modules():
         if isinstance(getattr(module, "activation", None), nn.ReLU):
@@ -107,24 +133,59 @@ FAMILIES = {
     "mamba": (library("MambaForCausalLM", vocab_size=WORDS, hidden_size=64, num_hidden_layers=6), text),
     "gpt2": (library("GPT2LMHeadModel", **TEXT, resid_pdrop=0.0, embd_pdrop=0.0, attn_pdrop=0.0), text),
     "pooled bert": (library("BertModel", **BERT), lambda: {"input_ids": text()["input_ids"]}),
-    "t5": (library("T5ForConditionalGeneration", vocab_size=WORDS, d_model=64, d_kv=32, d_ff=256, num_layers=3,
-                   num_heads=2, dropout_rate=0.0, decoder_start_token_id=0, feed_forward_proj="gated-gelu"), text),
+    "t5": (
+        library(
+            "T5ForConditionalGeneration",
+            vocab_size=WORDS,
+            d_model=64,
+            d_kv=32,
+            d_ff=256,
+            num_layers=3,
+            num_heads=2,
+            dropout_rate=0.0,
+            decoder_start_token_id=0,
+            feed_forward_proj="gated-gelu",
+        ),
+        text,
+    ),
     "bart": (library("BartForConditionalGeneration", **BART), text),
     "m2m100": (library("M2M100ForConditionalGeneration", **BART, activation_function="gelu"), text),
     "layer drop": (library("BartForConditionalGeneration", **BART | {"encoder_layerdrop": 1e-9}), text),
-    "whisper": (library("WhisperForConditionalGeneration", **BART, max_source_positions=8, max_target_positions=16,
-                        pad_token_id=0, bos_token_id=1, eos_token_id=2, decoder_start_token_id=1),
-                lambda: {"input_features": torch.randn(80, 16), "labels": text()["labels"]}),
-    "clip": (library("CLIPModel", text_config=TEXT | {"eos_token_id": 2}, vision_config=VISION, projection_dim=16),
-             lambda: {"input_ids": text()["input_ids"], "pixel_values": torch.randn(3, 16, 16)}),
-    "llava": (library("LlavaForConditionalGeneration", text_config=DECODER, vision_config=VISION,
-                      image_token_index=WORDS - 1), chat),
+    "whisper": (
+        library(
+            "WhisperForConditionalGeneration",
+            **BART,
+            max_source_positions=8,
+            max_target_positions=16,
+            pad_token_id=0,
+            bos_token_id=1,
+            eos_token_id=2,
+            decoder_start_token_id=1,
+        ),
+        lambda: {"input_features": torch.randn(80, 16), "labels": text()["labels"]},
+    ),
+    "clip": (
+        library("CLIPModel", text_config=TEXT | {"eos_token_id": 2}, vision_config=VISION, projection_dim=16),
+        lambda: {"input_ids": text()["input_ids"], "pixel_values": torch.randn(3, 16, 16)},
+    ),
+    "llava": (
+        library(
+            "LlavaForConditionalGeneration", text_config=DECODER, vision_config=VISION, image_token_index=WORDS - 1
+        ),
+        chat,
+    ),
     "vit": (library("ViTForImageClassification", **VISION), image),
     "resnet": (resnet, image),
     "convnext": (convnext, lambda: {"x": torch.randn(3, 32, 32)}),
-    "diffusers lora": (dit_with_lora, lambda: {
-        "hidden_states": torch.randn(4, 4, 4), "encoder_hidden_states": torch.randn(4, 16),
-        "pooled_projections": torch.randn(16), "timestep": 1000 * torch.rand(())}),
+    "diffusers lora": (
+        dit_with_lora,
+        lambda: {
+            "hidden_states": torch.randn(4, 4, 4),
+            "encoder_hidden_states": torch.randn(4, 16),
+            "pooled_projections": torch.randn(16),
+            "timestep": 1000 * torch.rand(()),
+        },
+    ),
 }
 
 

@@ -29,7 +29,8 @@ OWN_SETUPS = {
     "pytorch": "model = DistributedDataParallel(model)",
     "trainer": "import transformers\nargs = transformers.TrainingArguments()",
     "accelerate": "import accelerate\naccelerator = accelerate.Accelerator()",
-    "lightning": "import lightning\ntrainer = lightning.Trainer(strategy='ddp')"}
+    "lightning": "import lightning\ntrainer = lightning.Trainer(strategy='ddp')",
+}
 # The advised code for DDP only sets up the model. These loops are the rest of a user's script.
 LOOPS = {
     "pytorch": """
@@ -54,7 +55,8 @@ for batch in loader:
         optimizer.zero_grad()""",
     "lightning": """
 trainer.accumulate_grad_batches = 2
-trainer.fit(model, loader)"""}
+trainer.fit(model, loader)""",
+}
 
 
 class Module(lightning.LightningModule):
@@ -97,16 +99,27 @@ def use_cpus():
     os.environ.update(ACCELERATE_USE_CPU="true", LOCAL_WORLD_SIZE=os.environ["WORLD_SIZE"])
     after_init(accelerate.state.AcceleratorState, allow_fsdp)
     arguments = transformers.TrainingArguments
-    arguments.__init__ = functools.partialmethod(arguments.__init__, use_cpu=True, num_train_epochs=1,
-                                                 per_device_train_batch_size=1, disable_tqdm=True)
+    arguments.__init__ = functools.partialmethod(
+        arguments.__init__, use_cpu=True, num_train_epochs=1, per_device_train_batch_size=1, disable_tqdm=True
+    )
     TorchElasticEnvironment.detect = staticmethod(lambda: True)
-    lightning.Trainer = functools.partial(lightning.Trainer, accelerator="cpu", devices=dist.get_world_size(),
-                                          max_epochs=1, logger=False, enable_progress_bar=False)
+    lightning.Trainer = functools.partial(
+        lightning.Trainer,
+        accelerator="cpu",
+        devices=dist.get_world_size(),
+        max_epochs=1,
+        logger=False,
+        enable_progress_bar=False,
+    )
 
 
 def whole(model):
-    return torch.cat([(weight.full_tensor() if hasattr(weight, "full_tensor") else weight).detach().flatten()
-                      for weight in model.parameters()])
+    return torch.cat(
+        [
+            (weight.full_tensor() if hasattr(weight, "full_tensor") else weight).detach().flatten()
+            for weight in model.parameters()
+        ]
+    )
 
 
 def train(directory, framework, code, shards):
@@ -130,8 +143,12 @@ def train(directory, framework, code, shards):
 
     register_optimizer_step_post_hook(note_step)
     after_init(DistributedDataParallel, lambda ddp, **_: ddps.append(ddp))
-    names = {"model": Module(model) if framework == "lightning" and not shards else model, "loader": loader,
-             "dataset": dataset, "__name__": __name__}
+    names = {
+        "model": Module(model) if framework == "lightning" and not shards else model,
+        "loader": loader,
+        "dataset": dataset,
+        "__name__": __name__,
+    }
     if framework == "pytorch" and not shards:
         exec("import mergewise\nfrom torch.nn.parallel import DistributedDataParallel", names)
     warnings.filterwarnings("error", ".*gradient_checkpointing_enable")
@@ -148,10 +165,14 @@ def train(directory, framework, code, shards):
         dcp.save({"weights": weights, "moments": moments}, checkpoint_id="checkpoint")
     dist.barrier()
     end, logs = whole(model), [ddp._get_ddp_logging_data() for ddp in ddps]
-    return {"weights": hashlib.sha256(end.numpy().tobytes()).hexdigest(), "moved": (end - start).abs().max().item(),
-            "checkpoints": model.is_gradient_checkpointing, "steps": steps,
-            "saved": any(Path().rglob("checkpoint*/*")),
-            "buckets": [(log.get("rebuilt_bucket_sizes") or log["bucket_sizes"]).count(",") + 1 for log in logs]}
+    return {
+        "weights": hashlib.sha256(end.numpy().tobytes()).hexdigest(),
+        "moved": (end - start).abs().max().item(),
+        "checkpoints": model.is_gradient_checkpointing,
+        "steps": steps,
+        "saved": any(Path().rglob("checkpoint*/*")),
+        "buckets": [(log.get("rebuilt_bucket_sizes") or log["bucket_sizes"]).count(",") + 1 for log in logs],
+    }
 
 
 if __name__ == "__main__":

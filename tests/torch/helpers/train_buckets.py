@@ -111,8 +111,11 @@ def compiled():
 
     # torch.compile asserts a cap of 1 MiB or more, also of the lists that are found for this small model.
     with mock.patch("mergewise_torch.buckets.trial.MAX_OVERRUN_NS", 3600e9):  # A busy machine compiles slowly.
-        outcome = search(torch.compile(DistributedDataParallel(model), backend=backend), step,
-                         bucket_cap_mb_list=[EACH_ALONE] * 3 + [1])
+        outcome = search(
+            torch.compile(DistributedDataParallel(model), backend=backend),
+            step,
+            bucket_cap_mb_list=[EACH_ALONE] * 3 + [1],
+        )
     return {**outcome, "contenders": kept()["contenders"], "graphs": len(graphs)}
 
 
@@ -125,8 +128,9 @@ def slow_to_compile():
         graphs.append(graph)
         return graph.forward
 
-    with mock.patch("mergewise_torch.search.clocks.HostClock.stamp",
-                    lambda _: time.perf_counter_ns() + 30e9 * len(graphs)):
+    with mock.patch(
+        "mergewise_torch.search.clocks.HostClock.stamp", lambda _: time.perf_counter_ns() + 30e9 * len(graphs)
+    ):
         outcome = search(torch.compile(model, backend=backend), step, bucket_cap_mb_list=[EACH_ALONE] * 3 + [1])
     return {**outcome, "graphs": len(graphs)}
 
@@ -172,22 +176,53 @@ def random_plans():
     pairs = []
     for case in range(12):
         count, unused = draw.randint(5, 30), case % 2 == 1
-        dtypes = draw.choices([torch.float32, torch.float16, torch.float64][:1 + case % 3], k=count)
+        dtypes = draw.choices([torch.float32, torch.float16, torch.float64][: 1 + case % 3], k=count)
         sizes = [draw.randint(1, 10 ** draw.randint(1, 5)) for _ in dtypes]
         model = Chain(sizes, dtypes, draw.sample(range(count), count))
-        profile = {"schema": "mergewise/profile/1", "name": "drawn", "forward_ns": 0,
-                   "all_reduce": {"model": "linear", "a_ns": 1e4, "b_ns_per_byte": 1},
-                   "tensors": [{"name": str(i), "bytes": model.weights[i].nbytes, "backward_ns": draw.randint(0, 60000),
-                                "registered": i, "dtype": str(dtypes[i])} for i in reversed(model.order)]}
+        profile = {
+            "schema": "mergewise/profile/1",
+            "name": "drawn",
+            "forward_ns": 0,
+            "all_reduce": {"model": "linear", "a_ns": 1e4, "b_ns_per_byte": 1},
+            "tensors": [
+                {
+                    "name": str(i),
+                    "bytes": model.weights[i].nbytes,
+                    "backward_ns": draw.randint(0, 60000),
+                    "registered": i,
+                    "dtype": str(dtypes[i]),
+                }
+                for i in reversed(model.order)
+            ],
+        }
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
             json.dump(profile, file)
             file.flush()
-            plan = json.loads(subprocess.run(
-                [find_binary(), "plan", "--profile", file.name, "--strategy", "optimal", "--export", "ddp",
-                 *["--find-unused-parameters"][:unused]], capture_output=True, check=True).stdout)
+            plan = json.loads(
+                subprocess.run(
+                    [
+                        find_binary(),
+                        "plan",
+                        "--profile",
+                        file.name,
+                        "--strategy",
+                        "optimal",
+                        "--export",
+                        "ddp",
+                        *["--find-unused-parameters"][:unused],
+                    ],
+                    capture_output=True,
+                    check=True,
+                ).stdout
+            )
         arguments = {name: plan[name] for name in ("bucket_cap_mb_list", "find_unused_parameters")}
-        pairs.append({"planned": plan["bucket_bytes"], "in_order": unused or len(set(dtypes)) == 1,
-                      "built": trained(model, build(layers)[1], arguments)[1]})
+        pairs.append(
+            {
+                "planned": plan["bucket_bytes"],
+                "in_order": unused or len(set(dtypes)) == 1,
+                "built": trained(model, build(layers)[1], arguments)[1],
+            }
+        )
     return pairs
 
 
@@ -205,7 +240,7 @@ def rejections():
         "no_sync": rejection(model, never_in_sync),
         "one rank": rejection(model, lambda m: step(m) if RANK == 0 else 1 / 0),
         "unused": rejection(*build(Odd)),
-        "other model": rejection(model[:2 + RANK], step),
+        "other model": rejection(model[: 2 + RANK], step),
         "argument": rejection(model, step, find_unused=True),
         "budget": rejection(model, step, budget="60s"),
     }
@@ -216,16 +251,34 @@ def rejections():
 
 
 SCENARIOS = {
-    "resnet18": partial(whole, resnet18), "gpt": partial(whole, Gpt),
+    "resnet18": partial(whole, resnet18),
+    "gpt": partial(whole, Gpt),
     "odd": partial(whole, Odd, find_unused_parameters=True, bucket_cap_mb=EACH_ALONE),
-    "fp16": partial(typed, torch.float16), "bf16": partial(typed, torch.bfloat16),
+    "fp16": partial(typed, torch.float16),
+    "bf16": partial(typed, torch.bfloat16),
     "mixed": partial(typed, torch.bfloat16, torch.float32),
     "sparse_unused": partial(sparse, find_unused_parameters=True),
-    **{action.__name__: action for action in (accumulation, static_graph, sparse, called_forward, given_ddp, compiled,
-                                              slow_to_compile, real_gain, left_alone, two_candidates, random_plans,
-                                              rejections)},
+    **{
+        action.__name__: action
+        for action in (
+            accumulation,
+            static_graph,
+            sparse,
+            called_forward,
+            given_ddp,
+            compiled,
+            slow_to_compile,
+            real_gain,
+            left_alone,
+            two_candidates,
+            random_plans,
+            rejections,
+        )
+    },
     "takes_list": lambda: hasattr(DistributedDataParallel(layers()), "bucket_bytes_cap_list"),
-    **bucket_side_effects.SCENARIOS, **bucket_failures.SCENARIOS}
+    **bucket_side_effects.SCENARIOS,
+    **bucket_failures.SCENARIOS,
+}
 
 
 def main(name):

@@ -81,8 +81,15 @@ def joined_layers(model, profile, unit_bytes):
     return units[1:]
 
 
-def fsdp(model, profile, reshard_after_forward=True, unit_bytes=None, prefetch=1, reduce_scatter_buffers=1,
-         param_dtype="fp32"):
+def fsdp(
+    model,
+    profile,
+    reshard_after_forward=True,
+    unit_bytes=None,
+    prefetch=1,
+    reduce_scatter_buffers=1,
+    param_dtype="fp32",
+):
     policy = MixedPrecisionPolicy(param_dtype=DTYPES[param_dtype], reduce_dtype=torch.float32)
     units = joined_layers(model, profile, unit_bytes) if unit_bytes else blocks_of(model)
     for unit in units:
@@ -96,19 +103,25 @@ def fsdp(model, profile, reshard_after_forward=True, unit_bytes=None, prefetch=1
     return plain_step(model)
 
 
-def megatron(model, _profile, bucket_size=None, distributed_optimizer=False, pad_for_high_bandwidth=False,
-             param_dtype="fp32"):
+def megatron(
+    model, _profile, bucket_size=None, distributed_optimizer=False, pad_for_high_bandwidth=False, param_dtype="fp32"
+):
     """Megatron's optimizer needs CUDA, so the all-reduce of its norm stands for it."""
     core = import_megatron()
     torch.cuda.current_device = lambda: "cpu"
     torch.cuda.is_current_stream_capturing = lambda: False
     core.parallel_state.initialize_model_parallel(create_gloo_process_groups=False)
     settings = core.distributed.DistributedDataParallelConfig(
-        bucket_size=bucket_size, overlap_grad_reduce=True, use_distributed_optimizer=distributed_optimizer,
-        overlap_param_gather=distributed_optimizer, pad_buckets_for_high_nccl_busbw=pad_for_high_bandwidth,
-        grad_reduce_in_fp32=True)
+        bucket_size=bucket_size,
+        overlap_grad_reduce=True,
+        use_distributed_optimizer=distributed_optimizer,
+        overlap_param_gather=distributed_optimizer,
+        pad_buckets_for_high_nccl_busbw=pad_for_high_bandwidth,
+        grad_reduce_in_fp32=True,
+    )
     model = core.distributed.DistributedDataParallel(
-        core.transformer.TransformerConfig(num_layers=1, num_attention_heads=1), settings, model.to(DTYPES[param_dtype]))
+        core.transformer.TransformerConfig(num_layers=1, num_attention_heads=1), settings, model.to(DTYPES[param_dtype])
+    )
 
     def step():
         model.zero_grad_buffer()
@@ -134,9 +147,17 @@ def deepspeed(model, profile, reduce_bucket_size=None):
     torch.Tensor.record_stream = lambda *_: None
     size = {"reduce_bucket_size": reduce_bucket_size} if reduce_bucket_size else {}
     micro_batches = profile.get("accumulation", 1)
-    engine, *_ = deepspeed.initialize(model=model, optimizer=torch.optim.SGD(model.parameters(), 0.0), config={
-        "train_micro_batch_size_per_gpu": 1, "gradient_accumulation_steps": micro_batches, "gradient_clipping": 1.0,
-        "zero_allow_untested_optimizer": True, "zero_optimization": {"stage": 2, "overlap_comm": True, **size}})
+    engine, *_ = deepspeed.initialize(
+        model=model,
+        optimizer=torch.optim.SGD(model.parameters(), 0.0),
+        config={
+            "train_micro_batch_size_per_gpu": 1,
+            "gradient_accumulation_steps": micro_batches,
+            "gradient_clipping": 1.0,
+            "zero_allow_untested_optimizer": True,
+            "zero_optimization": {"stage": 2, "overlap_comm": True, **size},
+        },
+    )
 
     def step():
         for _ in range(micro_batches):

@@ -31,8 +31,12 @@ def distance(one, other):
 
 
 def own_gradients(model, parts):
-    return torch.stack([flat(torch.autograd.grad(tasks.loss_of(model(inputs), labels), list(model.parameters())))
-                        for inputs, labels in parts])
+    return torch.stack(
+        [
+            flat(torch.autograd.grad(tasks.loss_of(model(inputs), labels), list(model.parameters())))
+            for inputs, labels in parts
+        ]
+    )
 
 
 def compare(task, variant, rank, size):
@@ -72,12 +76,19 @@ def main():
     rank, size, directory = int(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
     torch.set_num_threads(1)
     warnings.simplefilter("ignore")
-    dist.init_process_group("gloo", init_method=f"file://{directory}/rendezvous", rank=rank, world_size=size,
-                            timeout=datetime.timedelta(seconds=240))
+    dist.init_process_group(
+        "gloo",
+        init_method=f"file://{directory}/rendezvous",
+        rank=rank,
+        world_size=size,
+        timeout=datetime.timedelta(seconds=240),
+    )
     images, text = write_data(directory / f"data{rank}")
     tasks.Images.WIDTH, tasks.Text.WIDTH = 37, 16
-    found = {task.name: {variant.name: compare(task, variant, rank, size) for variant in compared}
-             for task, compared in ((tasks.Images(images), variants.ALL), (tasks.Text(text), variants.DEFAULT))}
+    found = {
+        task.name: {variant.name: compare(task, variant, rank, size) for variant in compared}
+        for task, compared in ((tasks.Images(images), variants.ALL), (tasks.Text(text), variants.DEFAULT))
+    }
     if rank == 0:
         found["compressors"] = [variant.compressor for variant in variants.ALL if variant.compressor]
         (directory / "ranks.json").write_text(json.dumps(found))

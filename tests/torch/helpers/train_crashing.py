@@ -21,8 +21,12 @@ def hangs():
     threading.Event().wait()
 
 
-FAULTS = {"crashes": crashes, "raises": lambda: 1 / 0, "hangs": hangs,
-          "fails at exit": lambda: atexit.register(os._exit, 7)}
+FAULTS = {
+    "crashes": crashes,
+    "raises": lambda: 1 / 0,
+    "hangs": hangs,
+    "fails at exit": lambda: atexit.register(os._exit, 7),
+}
 
 
 def run(name):

@@ -47,10 +47,16 @@ def main(name):
         training, weights, *found = outcome(name, True)
     dist.broadcast(first := weights.clone(), 0)
     errors = [float((own - right).norm() / (right.norm() + 1e-30)) for own, right in zip(found, expected, strict=True)]
-    report({"errors": errors, "tolerance": training.tolerance, "replicas_equal": torch.equal(first, weights),
+    report(
+        {
+            "errors": errors,
+            "tolerance": training.tolerance,
+            "replicas_equal": torch.equal(first, weights),
             "deferred_steps": [result.deferred_steps for result in training.results],
             "said": [line for line in said.getvalue().splitlines() if "mergewise" in line],
-            "warned": [str(one.message) for one in warned if "mergewise" in str(one.message)]})
+            "warned": [str(one.message) for one in warned if "mergewise" in str(one.message)],
+        }
+    )
 
 
 if __name__ == "__main__":

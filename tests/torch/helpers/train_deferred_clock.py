@@ -28,8 +28,13 @@ def main(directory, profile_file, plan_file):
         torch.nn.utils.clip_grad_norm_(ddp.parameters(), 1.0)
         optimizer.step()
         optimizer.zero_grad()
-    report({"step_ns": virtual_clock.COMPUTE.time - begin, "collectives": virtual_clock.LINK.sent,
-            "deferred_steps": result.deferred_steps})
+    report(
+        {
+            "step_ns": virtual_clock.COMPUTE.time - begin,
+            "collectives": virtual_clock.LINK.sent,
+            "deferred_steps": result.deferred_steps,
+        }
+    )
 
 
 if __name__ == "__main__":

@@ -72,6 +72,7 @@ def dies(_):
 
 def interrupted(expected):
     """A signal ends the first rank's wait for an all-gather, as before a preemption, and the rank then saves."""
+
     def wait_for_the_signal():
         while not Path("interrupted").exists():
             time.sleep(0.01)

@@ -33,15 +33,28 @@ def samples():
 def under_trainer(t, **options):
     """It also returns the logged norms and losses, and the checkpoint's state of the optimizer."""
     t.in_float32()
-    arguments = TrainingArguments(f"trainer{t.defers}", max_steps=STEPS, per_device_train_batch_size=2, use_cpu=True,
-                                  learning_rate=1e-2, gradient_accumulation_steps=2, max_grad_norm=0.1, save_steps=5,
-                                  logging_steps=1, disable_tqdm=True, ddp_backend="gloo", **options)
+    arguments = TrainingArguments(
+        f"trainer{t.defers}",
+        max_steps=STEPS,
+        per_device_train_batch_size=2,
+        use_cpu=True,
+        learning_rate=1e-2,
+        gradient_accumulation_steps=2,
+        max_grad_norm=0.1,
+        save_steps=5,
+        logging_steps=1,
+        disable_tqdm=True,
+        ddp_backend="gloo",
+        **options,
+    )
     trainer = Trainer(model := t.watch(Regression()), arguments, train_dataset=samples())
     t.call(model, trainer.create_optimizer())
     trainer.train()
     saved = torch.load(f"trainer{t.defers}/checkpoint-5/optimizer.pt")["state"]
-    return [*(entry[key] for entry in trainer.state.log_history[:-1] for key in ("loss", "grad_norm")),
-            *(own["exp_avg"] for own in saved.values())]
+    return [
+        *(entry[key] for entry in trainer.state.log_history[:-1] for key in ("loss", "grad_norm")),
+        *(own["exp_avg"] for own in saved.values()),
+    ]
 
 
 CASES["trainer"] = partial(under_trainer, ddp_find_unused_parameters=False)
@@ -82,9 +95,17 @@ class Lit(lightning.LightningModule):
 
 
 def under_lightning(t, is_automatic=True, **options):
-    trainer = lightning.Trainer(accelerator="cpu", devices=torch.distributed.get_world_size(), strategy="ddp",
-                                max_steps=STEPS, logger=False, enable_checkpointing=False, enable_progress_bar=False,
-                                enable_model_summary=False, **options)
+    trainer = lightning.Trainer(
+        accelerator="cpu",
+        devices=torch.distributed.get_world_size(),
+        strategy="ddp",
+        max_steps=STEPS,
+        logger=False,
+        enable_checkpointing=False,
+        enable_progress_bar=False,
+        enable_model_summary=False,
+        **options,
+    )
     with mock.patch.dict(os.environ):  # Lightning removes the launcher's variables.
         trainer.fit(Lit(t, is_automatic), torch.utils.data.DataLoader(samples(), batch_size=2))
     return [flat(own["exp_avg"] for own in trainer.optimizers[0].state.values())]

@@ -38,10 +38,14 @@ def run(tune):
     with contextlib.redirect_stdout(io.StringIO()) as said:
         tuning = runpy.run_path(str(EXAMPLES / script), run_name="__main__")["tuning"]
     logged = ddps[-1]._get_ddp_logging_data()
-    return {"weights": digest(ddps[-1]), "first_weights": first_weights[-1], "tuning": tuning and vars(tuning),
-            "said": [line for line in said.getvalue().splitlines() if "mergewise: " in line],
-            "built": [int(size) for size in (logged.get("rebuilt_bucket_sizes") or logged["bucket_sizes"]).split(",")],
-            "gradients": [4 * p.numel() for p in ddps[-1].parameters() if p.requires_grad]}
+    return {
+        "weights": digest(ddps[-1]),
+        "first_weights": first_weights[-1],
+        "tuning": tuning and vars(tuning),
+        "said": [line for line in said.getvalue().splitlines() if "mergewise: " in line],
+        "built": [int(size) for size in (logged.get("rebuilt_bucket_sizes") or logged["bucket_sizes"]).split(",")],
+        "gradients": [4 * p.numel() for p in ddps[-1].parameters() if p.requires_grad],
+    }
 
 
 def warm_up():

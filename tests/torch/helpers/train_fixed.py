@@ -79,8 +79,12 @@ def calls_again(_):
     is_same = [started(job=job).train(1).tuning is first for _ in range(2)]
     started("topk", job, density=0.05).train(1)
     was_lossy = job.was_lossy
-    return exact_end(started("none", job).train(1), is_same=[*is_same, job.tuning is first], before=was_lossy,
-                     first_compressed=first.compressed)
+    return exact_end(
+        started("none", job).train(1),
+        is_same=[*is_same, job.tuning is first],
+        before=was_lossy,
+        first_compressed=first.compressed,
+    )
 
 
 def after_tune(_, steps):
@@ -202,14 +206,26 @@ def joins(_):
             job.optimizer.step()
             job.optimizer.zero_grad()
     exact = -sum(gradient_of(batch, rank) for rank in (0, 1) for batch in range(2 + 2 * rank)) / 2
-    return {"lossy_steps": job.tuning.lossy_steps, "error": float((job.weights - exact).norm() / exact.norm()),
-            "replicas_equal": torch.equal(*on_all_ranks(job.weights))}
+    return {
+        "lossy_steps": job.tuning.lossy_steps,
+        "error": float((job.weights - exact).norm() / exact.norm()),
+        "replicas_equal": torch.equal(*on_all_ranks(job.weights)),
+    }
 
 
 def wrong_arguments(_):
     raised, model = [], Sums()
-    for arguments in ({"model": 3}, {"spec": "int7"}, {"spec": None}, {"density": 0.1}, {"start": -1}, {"resume": 1},
-                      {"scaler": 2.0}, {"process_group": "gloo"}, {"spec": "signsgd"}):
+    for arguments in (
+        {"model": 3},
+        {"spec": "int7"},
+        {"spec": None},
+        {"density": 0.1},
+        {"start": -1},
+        {"resume": 1},
+        {"scaler": 2.0},
+        {"process_group": "gloo"},
+        {"spec": "signsgd"},
+    ):
         try:
             compress_gradients(**{"model": model, **arguments})
         except (TypeError, ValueError) as error:
@@ -218,32 +234,55 @@ def wrong_arguments(_):
 
 
 SCENARIOS = {
-    "wrapped before": lambda _: exact_end(started().train(3)), "wraps later": wraps_later, "wraps again": wraps_again,
-    "compiled": compiled, "accumulates": accumulates, "static graph": partial(accumulates, static_graph=True),
+    "wrapped before": lambda _: exact_end(started().train(3)),
+    "wraps later": wraps_later,
+    "wraps again": wraps_again,
+    "compiled": compiled,
+    "accumulates": accumulates,
+    "static graph": partial(accumulates, static_graph=True),
     "within a step": called_within_a_step,
     **{spec: partial(like_the_hook, spec=spec) for spec in ("int8", "int4", "fp16", "qsgd")},
     "signsgd": partial(like_the_hook, spec="signsgd", as_optimizer=True),
     "apart": partial(like_the_hook, spec="topk", apart=True, density=0.1),
-    "starts late": starts_late, "calls again": calls_again,
-    "after tune": partial(after_tune, steps=10), "during tune": partial(after_tune, steps=3),
-    "right after tune": partial(after_tune, steps=0), "right before tune": before_tune,
-    "before tune": partial(before_tune, steps=2), "tune compresses": partial(before_tune, steps=2, arguments=TOPK),
-    "resumes topk": resumes, "resumes int8": partial(resumes, spec="int8", savers=[0]),
-    "resumes before a step": partial(resumes, saved_at=0), "resumes through tune": partial(resumes, again=through_tune),
-    "cannot resume": partial(resumes, savers=[0]), "resumes other job": resumes_other_job,
-    "own hook": own_hook, "late own hook": partial(own_hook, is_late=True), "one rank calls": one_rank_calls,
-    "ranks differ": lambda _: end(started("int4" if RANK else "int8").train(1)), "cannot allocate": cannot_allocate,
-    "bypassed": bypassed, "single rank": single_rank, "doubles": doubles, "joins": joins,
-    "whole of two": partial(two_parts, calls_each=False), "each of two": partial(two_parts, calls_each=True),
-    "scaled int8": partial(scaled, spec="int8"), "scaled topk": partial(scaled, spec=SPARSE, passes_scaler=True),
-    "scaler not passed": partial(scaled, spec=SPARSE), "wrong arguments": wrong_arguments,
+    "starts late": starts_late,
+    "calls again": calls_again,
+    "after tune": partial(after_tune, steps=10),
+    "during tune": partial(after_tune, steps=3),
+    "right after tune": partial(after_tune, steps=0),
+    "right before tune": before_tune,
+    "before tune": partial(before_tune, steps=2),
+    "tune compresses": partial(before_tune, steps=2, arguments=TOPK),
+    "resumes topk": resumes,
+    "resumes int8": partial(resumes, spec="int8", savers=[0]),
+    "resumes before a step": partial(resumes, saved_at=0),
+    "resumes through tune": partial(resumes, again=through_tune),
+    "cannot resume": partial(resumes, savers=[0]),
+    "resumes other job": resumes_other_job,
+    "own hook": own_hook,
+    "late own hook": partial(own_hook, is_late=True),
+    "one rank calls": one_rank_calls,
+    "ranks differ": lambda _: end(started("int4" if RANK else "int8").train(1)),
+    "cannot allocate": cannot_allocate,
+    "bypassed": bypassed,
+    "single rank": single_rank,
+    "doubles": doubles,
+    "joins": joins,
+    "whole of two": partial(two_parts, calls_each=False),
+    "each of two": partial(two_parts, calls_each=True),
+    "scaled int8": partial(scaled, spec="int8"),
+    "scaled topk": partial(scaled, spec=SPARSE, passes_scaler=True),
+    "scaler not passed": partial(scaled, spec=SPARSE),
+    "wrong arguments": wrong_arguments,
 }
 
 
 def run(name, directory):
     # Whether an earlier scenario's GradScaler has been collected must not decide about a warning.
-    with mock.patch("mergewise_torch.policies.always.live_objects", return_value=[]) if "scaler" not in name else \
-            contextlib.nullcontext():
+    with (
+        mock.patch("mergewise_torch.policies.always.live_objects", return_value=[])
+        if "scaler" not in name
+        else contextlib.nullcontext()
+    ):
         return SCENARIOS[name](directory)
 
 

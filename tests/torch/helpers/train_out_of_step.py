@@ -135,8 +135,13 @@ def own_collective(_, spec, second_group=True):
     """On the first rank all buckets are ready before the collective, and on the second none is."""
     group = dist.new_group() if second_group else None
     ddp = DistributedDataParallel(Net(), **UNUSED if second_group else {"bucket_cap_mb": 0.001})
-    return trained(compress_gradients(ddp, spec, start=1), ddp, 4, uses_expert=RANK == 1 or not second_group,
-                   action=lambda: dist.all_reduce(torch.ones(7), group=group))
+    return trained(
+        compress_gradients(ddp, spec, start=1),
+        ddp,
+        4,
+        uses_expert=RANK == 1 or not second_group,
+        action=lambda: dist.all_reduce(torch.ones(7), group=group),
+    )
 
 
 @dataclasses.dataclass
@@ -189,8 +194,9 @@ def cannot_allocate(_, from_step, start=0):
     ddp = DistributedDataParallel(Net(), bucket_cap_mb=0.001)
     tuning = compress_gradients(ddp, "int8", start=start)
     trained(tuning, ddp, from_step)
-    with mock.patch.object(QuantizedAllReduce, "allocate", side_effect=MemoryError) if RANK else \
-            contextlib.nullcontext():
+    with (
+        mock.patch.object(QuantizedAllReduce, "allocate", side_effect=MemoryError) if RANK else contextlib.nullcontext()
+    ):
         return trained(tuning, ddp)
 
 
@@ -212,8 +218,11 @@ def raises(_, steps):
         failure.close_gloo_connections(ddp.process_group)
         return {"raised": "ended"}
     try:
-        with mock.patch.object(QuantizedAllReduce, "start", side_effect=MemoryError("injected")) if RANK else \
-                contextlib.nullcontext():
+        with (
+            mock.patch.object(QuantizedAllReduce, "start", side_effect=MemoryError("injected"))
+            if RANK
+            else contextlib.nullcontext()
+        ):
             step(ddp)
     except (RuntimeError, MemoryError) as error:
         return {"raised": str(error)}
@@ -295,32 +304,42 @@ def counts_calls(_):
 
 
 SCENARIOS = {
-    "late": is_late, "late to resume": partial(is_late, resumes=True),
+    "late": is_late,
+    "late to resume": partial(is_late, resumes=True),
     "late under hsdp": partial(is_late, wrap=lambda: partial(fully_shard, mesh=two_replicas())),
-    "forward alone": forward_alone, "forward alone between calls": partial(forward_alone, calls_again=True),
-    "forward alone in another ddp": forward_alone_in_another_ddp, "cannot hook": cannot_hook,
+    "forward alone": forward_alone,
+    "forward alone between calls": partial(forward_alone, calls_again=True),
+    "forward alone in another ddp": forward_alone_in_another_ddp,
+    "cannot hook": cannot_hook,
     "never waits": partial(never_waits, call=partial(compress_gradients, start=3), steps=5),
     "never waits for unused": partial(never_waits, call=compress_gradients, steps=3, **UNUSED),
     "never waits in a search": partial(never_waits, call=partial(tune, **TOPK), steps=12),
-    "second group": partial(own_collective, spec="int8"), "second group, topk": partial(own_collective, spec="topk"),
+    "second group": partial(own_collective, spec="int8"),
+    "second group, topk": partial(own_collective, spec="topk"),
     "same group": partial(own_collective, spec="topk", second_group=False),
     "second group, dataclass": collective_before_any_gradient,
-    "no batch": partial(joins, batches=(3, 0)), "no batch, unused": partial(joins, batches=(3, 0), **UNUSED),
+    "no batch": partial(joins, batches=(3, 0)),
+    "no batch, unused": partial(joins, batches=(3, 0), **UNUSED),
     "no batch, divisor": partial(joins, batches=(3, 0), divides_by_all=False),
     "one batch": partial(joins, batches=(4, 1), bucket_cap_mb=0.001),
     "one batch, unused": partial(joins, batches=(4, 1), **UNUSED),
     "divisor": partial(joins, batches=(3, 2), divides_by_all=False),
     "divisor, fp16": partial(joins, batches=(3, 2), spec="fp16", divides_by_all=False),
     "divisor by hand": partial(joins, batches=(3, 2), divides_by_all=False, by_hand=True),
-    "hook on one rank": hook_on_one_rank, "hook on one rank, unused": partial(hook_on_one_rank, **UNUSED),
+    "hook on one rank": hook_on_one_rank,
+    "hook on one rank, unused": partial(hook_on_one_rank, **UNUSED),
     "no memory for rebuilt buckets": partial(cannot_allocate, from_step=1),
     "no memory at the start": partial(cannot_allocate, from_step=3, start=3),
     "drops residuals alone": drops_residuals_alone,
-    "raises": partial(raises, steps=3), "ends before its step": partial(raises, steps=0),
-    "frozen ddp": partial(frozen, passes_ddp=True), "frozen, bare module": partial(frozen, passes_ddp=False),
+    "raises": partial(raises, steps=3),
+    "ends before its step": partial(raises, steps=0),
+    "frozen ddp": partial(frozen, passes_ddp=True),
+    "frozen, bare module": partial(frozen, passes_ddp=False),
     "replicate before": partial(replicated, calls_first=False),
     "replicate after": partial(replicated, calls_first=True),
-    "carries nothing": carries_nothing, "idle expert": idle_expert, "chunked head": chunked_head,
+    "carries nothing": carries_nothing,
+    "idle expert": idle_expert,
+    "chunked head": chunked_head,
     "calls": counts_calls,
 }
 

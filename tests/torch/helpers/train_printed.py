@@ -36,7 +36,8 @@ DDP_SCRIPTS = {
     "pytorch": LOOP,
     "trainer": "\ntransformers.Trainer(model, args, train_dataset=dataset).train()",
     "accelerate": "\nmodel, optimizer, loader = accelerator.prepare(model, optimizer, loader)" + LOOP,
-    "lightning": "\ntrainer.fit(Module(model), loader)"}
+    "lightning": "\ntrainer.fit(Module(model), loader)",
+}
 
 
 def loss_of(model, batch):
@@ -80,8 +81,9 @@ def record(family):
     build, sample = FAMILIES[family]
     if build is dit_with_lora:
         build = functools.partial(build, in_place=False)
-    return record_shapes(build, lambda batch: default_collate([sample() for _ in range(batch)]), name=family, batch=1,
-                         loss=loss_from)
+    return record_shapes(
+        build, lambda batch: default_collate([sample() for _ in range(batch)]), name=family, batch=1, loss=loss_from
+    )
 
 
 def start(directory, **training_arguments):
@@ -89,8 +91,9 @@ def start(directory, **training_arguments):
     os.chdir(directory)
     use_cpus()
     kind = transformers.TrainingArguments
-    kind.__init__ = functools.partialmethod(kind.__init__, per_device_train_batch_size=BATCH, learning_rate=2e-5,
-                                            **training_arguments)
+    kind.__init__ = functools.partialmethod(
+        kind.__init__, per_device_train_batch_size=BATCH, learning_rate=2e-5, **training_arguments
+    )
     torch.manual_seed(dist.get_rank())
 
 
@@ -103,19 +106,30 @@ def run(code, model, dataset, loader, **names):
     steps = []
 
     def note(*_):
-        steps.append({name: gathered(weight.grad) for name, weight in model.named_parameters()
-                      if weight.grad is not None})
+        steps.append(
+            {name: gathered(weight.grad) for name, weight in model.named_parameters() if weight.grad is not None}
+        )
 
     with register_optimizer_step_post_hook(note):
-        exec(code.replace('"cuda"', '"cpu"'),
-             {"model": model, "dataset": dataset, "loader": loader, "loss_of": loss_of, "__name__": __name__, **names})
+        exec(
+            code.replace('"cuda"', '"cpu"'),
+            {"model": model, "dataset": dataset, "loader": loader, "loss_of": loss_of, "__name__": __name__, **names},
+        )
     return steps
 
 
 def run_under_autocast(code, model, dataset, loader):
     model.forward = torch.autocast("cpu", torch.bfloat16)(model.forward)
-    return run(code, model, dataset, loader, optimizer=adam(model), transformers=transformers, Module=Module,
-               DistributedDataParallel=DistributedDataParallel)
+    return run(
+        code,
+        model,
+        dataset,
+        loader,
+        optimizer=adam(model),
+        transformers=transformers,
+        Module=Module,
+        DistributedDataParallel=DistributedDataParallel,
+    )
 
 
 def gradient_error(found, expected):
@@ -133,13 +147,18 @@ def compare_ddp(family, framework, code):
     reference, before = copy.deepcopy(model), {name: buffer.double() for name, buffer in model.named_buffers()}
     dataset = Samples([sample() for _ in range(BATCH * STEPS * (1 if framework == "pytorch" else 2))])
     found = run_under_autocast(code + DDP_SCRIPTS[framework], model, dataset, DataLoader(dataset, BATCH))
-    expected = run_under_autocast("model = DistributedDataParallel(model, find_unused_parameters=True)" + LOOP,
-                                  reference, None, dataset.given)
+    expected = run_under_autocast(
+        "model = DistributedDataParallel(model, find_unused_parameters=True)" + LOOP, reference, None, dataset.given
+    )
     # A buffer's error is measured against its change, because statistics start with large values.
-    buffers = [((model.get_buffer(name).double() - buffer).norm() / ((buffer - before[name]).norm() + 1e-9)).item()
-               for name, buffer in reference.named_buffers()]
-    return {"gradients": [gradient_error(*pair) for pair in zip(found, expected, strict=True)],
-            "buffers": max(buffers, default=0)}
+    buffers = [
+        ((model.get_buffer(name).double() - buffer).norm() / ((buffer - before[name]).norm() + 1e-9)).item()
+        for name, buffer in reference.named_buffers()
+    ]
+    return {
+        "gradients": [gradient_error(*pair) for pair in zip(found, expected, strict=True)],
+        "buffers": max(buffers, default=0),
+    }
 
 
 def sentence():
@@ -158,8 +177,9 @@ def pretrained(config, lora, seed):
     model = transformers.AutoModelForCausalLM.from_pretrained("pretrained", dtype=torch.bfloat16)
     torch.manual_seed(seed)
     if lora:
-        return peft.get_peft_model(model, peft.LoraConfig(r=lora, target_modules="all-linear", task_type="CAUSAL_LM",
-                                                          init_lora_weights=False))
+        return peft.get_peft_model(
+            model, peft.LoraConfig(r=lora, target_modules="all-linear", task_type="CAUSAL_LM", init_lora_weights=False)
+        )
     torch.nn.init.normal_(model.get_input_embeddings().weight, std=0.02)
     return model
 
@@ -172,7 +192,7 @@ def train_without_sharding(model, batches):
     for begin in range(0, len(batches), MICRO_BATCHES):
         for name, weight in trained.items():
             weight.data, weights[name].grad = weights[name].view_as(weight).bfloat16(), torch.zeros(weight.numel())
-        for batch in batches[begin:begin + MICRO_BATCHES]:
+        for batch in batches[begin : begin + MICRO_BATCHES]:
             for name, gradient in zip(trained, torch.autograd.grad(model(**batch).loss, trained.values()), strict=True):
                 weights[name].grad += gathered(gradient) / MICRO_BATCHES / dist.get_world_size()
         for weight in weights.values():
@@ -190,10 +210,13 @@ def compare_sharded(config, lora, framework, code):
     dataset = Samples([sentence() for _ in range(BATCH * SHARDED_STEPS * MICRO_BATCHES * loaders)])
     calls = []
     next(module for name, module in model.named_modules() if name.endswith(".0.mlp")).register_forward_pre_hook(
-        lambda *_: calls.append(None))
+        lambda *_: calls.append(None)
+    )
     # Trainer and Lightning save at the end of the epoch.
-    code += {"pytorch": "\ndcp.save(get_model_state_dict(model), checkpoint_id='checkpoint')",
-             "accelerate": "\naccelerator.save_state('checkpoint')"}.get(framework, "")
+    code += {
+        "pytorch": "\ndcp.save(get_model_state_dict(model), checkpoint_id='checkpoint')",
+        "accelerate": "\naccelerator.save_state('checkpoint')",
+    }.get(framework, "")
     found = run(code, model, dataset, DataLoader(dataset, BATCH), dcp=dcp, get_model_state_dict=get_model_state_dict)
     recomputed = len(calls) == 2 * len(dataset.given)
     expected, weights = train_without_sharding(reference, dataset.given)
@@ -201,15 +224,23 @@ def compare_sharded(config, lora, framework, code):
     own = torch.cat(list(last.values()))
     dist.broadcast(of_rank_0 := own.clone(), 0)
     dist.all_reduce(differences := (own != of_rank_0).sum())
-    types = {kind: sorted({str(weight.dtype) for weight in model.parameters() if weight.requires_grad == is_trained})
-             for kind, is_trained in (("trained", True), ("frozen", False))}
+    types = {
+        kind: sorted({str(weight.dtype) for weight in model.parameters() if weight.requires_grad == is_trained})
+        for kind, is_trained in (("trained", True), ("frozen", False))
+    }
     tied = model.get_input_embeddings().weight is model.get_output_embeddings().weight
     prompt = text()["input_ids"][None]
     answer = model.eval().generate(input_ids=prompt, min_new_tokens=2, max_new_tokens=2, synced_gpus=True)
-    return {"gradients": [gradient_error(*pair) for pair in zip(found, expected, strict=True)],
-            "update": gradient_error(*({name: end[name] - first[name] for name in weights} for end in (last, weights))),
-            "types": types, "tied": tied, "recomputed": recomputed, "replicas_are_equal": differences.item() == 0,
-            "saved": any(Path().rglob("checkpoint*/*")), "generated": answer.shape[1] - prompt.shape[1]}
+    return {
+        "gradients": [gradient_error(*pair) for pair in zip(found, expected, strict=True)],
+        "update": gradient_error(*({name: end[name] - first[name] for name in weights} for end in (last, weights))),
+        "types": types,
+        "tied": tied,
+        "recomputed": recomputed,
+        "replicas_are_equal": differences.item() == 0,
+        "saved": any(Path().rglob("checkpoint*/*")),
+        "generated": answer.shape[1] - prompt.shape[1],
+    }
 
 
 def two_epochs(directory, config, lora, framework, code, resumes):
@@ -232,8 +263,10 @@ def two_epochs(directory, config, lora, framework, code, resumes):
         code = f"{setup}\n{first}\n{loop}"
     steps = run(code, model, dataset, DataLoader(dataset, BATCH))
     # Loading a checkpoint makes a step with zeros, to create the optimizer's state.
-    return {"norms": [norm / CLIP for step in steps if (norm := torch.cat(list(step.values())).norm().item())],
-            "weights": hashlib.sha256(whole(model).numpy().tobytes()).hexdigest()}
+    return {
+        "norms": [norm / CLIP for step in steps if (norm := torch.cat(list(step.values())).norm().item())],
+        "weights": hashlib.sha256(whole(model).numpy().tobytes()).hexdigest(),
+    }
 
 
 if __name__ == "__main__":

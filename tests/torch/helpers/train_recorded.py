@@ -61,8 +61,13 @@ def peak_memory(name, batch, blocks, options):
     # The trackers hook the gradients of frozen weights too.
     for hook in ("register_hook", "register_post_accumulate_grad_hook"):
         own = getattr(torch.Tensor, hook)
-        setattr(torch.Tensor, hook, lambda tensor, function, own=own: own(
-            tensor if tensor.requires_grad else torch.empty(0, requires_grad=True), function))
+        setattr(
+            torch.Tensor,
+            hook,
+            lambda tensor, function, own=own: own(
+                tensor if tensor.requires_grad else torch.empty(0, requires_grad=True), function
+            ),
+        )
     with FakeTensorMode(allow_non_fake_inputs=True):
         model.to_empty(device="cpu")
         if not options and hasattr(model, "tie_weights"):

@@ -23,8 +23,13 @@ from torch.distributed.tensor import Replicate
 from torch.distributed.tensor.parallel import ColwiseParallel, parallelize_module
 from tuned_job import RANK, main
 
-SHAPES = {"hsdp": {"replicate": 2, "shard": 2}, "wide": {"replicate": 4, "shard": 1}, "flat": {"shard": 4},
-          "one replica": {"replicate": 1, "shard": 4}, "tensor": {"replicate": 2, "shard": 1, "tensor": 2}}
+SHAPES = {
+    "hsdp": {"replicate": 2, "shard": 2},
+    "wide": {"replicate": 4, "shard": 1},
+    "flat": {"shard": 4},
+    "one replica": {"replicate": 1, "shard": 4},
+    "tensor": {"replicate": 2, "shard": 1, "tensor": 2},
+}
 
 
 @functools.cache
@@ -102,14 +107,22 @@ def compared(_, prepare=shard, spec="int8", when="after", **how):
     if when != "before":
         tuning = compress_gradients(model, spec)
     exact = gradients(plain, **how)
-    with mock.patch.object(quantized.QuantizedAllReduce, "start", autospec=True,
-                           side_effect=quantized.QuantizedAllReduce.start) as start:
+    with mock.patch.object(
+        quantized.QuantizedAllReduce, "start", autospec=True, side_effect=quantized.QuantizedAllReduce.start
+    ) as start:
         found = gradients(model, **how)
-    errors = [float((ours - theirs).norm() / theirs.norm()) for ours, theirs in zip(found, exact, strict=True)
-              if theirs.any()]
-    return report(tuning, errors=errors, bits=digest(found), rounds=start.call_count,
-                  sent=sum(call.args[0].message_bytes for call in start.call_args_list),
-                  again=digest(gradients(model, **how)), compressed=tuning.compressed)
+    errors = [
+        float((ours - theirs).norm() / theirs.norm()) for ours, theirs in zip(found, exact, strict=True) if theirs.any()
+    ]
+    return report(
+        tuning,
+        errors=errors,
+        bits=digest(found),
+        rounds=start.call_count,
+        sent=sum(call.args[0].message_bytes for call in start.call_args_list),
+        again=digest(gradients(model, **how)),
+        compressed=tuning.compressed,
+    )
 
 
 def with_each_unit(action, **options):
@@ -184,8 +197,12 @@ def own_code(directory):
 def own_all_reduce(directory):
     if not hasattr(FSDPModule, "set_custom_all_reduce"):
         return {"unsupported": True}
-    return compared(directory, with_each_unit(lambda unit: unit.set_custom_all_reduce(
-        lambda tensor, group, op: dist.all_reduce(tensor, op, group))))
+    return compared(
+        directory,
+        with_each_unit(
+            lambda unit: unit.set_custom_all_reduce(lambda tensor, group, op: dist.all_reduce(tensor, op, group))
+        ),
+    )
 
 
 def goes_around(directory):
@@ -294,29 +311,45 @@ def layers_move(_):
 
 BF16, FP16 = (MixedPrecisionPolicy(dtype, dtype) for dtype in (torch.bfloat16, torch.float16))
 SCENARIOS = {
-    "hsdp": compared, "int4": partial(compared, spec="int4"), "called before": partial(compared, when="before"),
-    "called late": partial(compared, when="late"), "no shards": partial(compared, prepare=partial(shard, mesh="wide")),
+    "hsdp": compared,
+    "int4": partial(compared, spec="int4"),
+    "called before": partial(compared, when="before"),
+    "called late": partial(compared, when="late"),
+    "no shards": partial(compared, prepare=partial(shard, mesh="wide")),
     "replicate": partial(compared, prepare=partial(shard, mesh="flat", how=replicate), when="before"),
     "accumulates shards": partial(compared, passes=3),
     "accumulates": partial(compared, passes=3, setter="set_requires_gradient_sync"),
     "bf16": partial(compared, prepare=partial(shard, mp_policy=BF16)),
-    "fp16": partial(compared, prepare=with_each_unit(lambda unit: unit.set_gradient_divide_factor(1e-3),
-                                                     mp_policy=FP16)),
+    "fp16": partial(
+        compared, prepare=with_each_unit(lambda unit: unit.set_gradient_divide_factor(1e-3), mp_policy=FP16)
+    ),
     "sum and factor": partial(compared, prepare=with_each_unit(summed)),
-    "zeros for unused": partial(compared, prepare=with_each_unit(
-        lambda unit: unit.set_reduce_scatter_unused_params(True))),
-    "compiled blocks": partial(compared, prepare=compiled_blocks), "no root": partial(compared, prepare=without_root),
+    "zeros for unused": partial(
+        compared, prepare=with_each_unit(lambda unit: unit.set_reduce_scatter_unused_params(True))
+    ),
+    "compiled blocks": partial(compared, prepare=compiled_blocks),
+    "no root": partial(compared, prepare=without_root),
     "pairs": partial(compared, prepare=in_pairs),
     "tensor parallel": partial(compared, prepare=tensor_parallel, rank=RANK // 2),
-    "own code": own_code, "own all-reduce": own_all_reduce, "goes around": goes_around, "overflows": overflows,
-    "starts late": starts_late, "one group fails": one_group_fails, "layers move": layers_move,
-    "calls again": calls_again, "resumes": resumes, "fsdp1": fsdp1, "after ddp": after_ddp, "freed": freed,
+    "own code": own_code,
+    "own all-reduce": own_all_reduce,
+    "goes around": goes_around,
+    "overflows": overflows,
+    "starts late": starts_late,
+    "one group fails": one_group_fails,
+    "layers move": layers_move,
+    "calls again": calls_again,
+    "resumes": resumes,
+    "fsdp1": fsdp1,
+    "after ddp": after_ddp,
+    "freed": freed,
     "no replicas": partial(leaves_alone, prepare=partial(shard, mesh="flat")),
     "one replica": partial(leaves_alone, prepare=partial(shard, mesh="one replica")),
     "topk": partial(leaves_alone, call=lambda model: compress_gradients(model, "topk")),
     "ranks differ": partial(leaves_alone, call=lambda model: compress_gradients(model, "int4" if RANK else "int8")),
     "fp64": partial(leaves_alone, prepare=partial(shard, mp_policy=MixedPrecisionPolicy(reduce_dtype=torch.float64))),
-    "one rank calls": partial(leaves_alone, callers=[2]), "tune": partial(leaves_alone, call=tune),
+    "one rank calls": partial(leaves_alone, callers=[2]),
+    "tune": partial(leaves_alone, call=tune),
 }
 
 if __name__ == "__main__":

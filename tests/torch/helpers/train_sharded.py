@@ -91,8 +91,12 @@ def pasted(directory, code, batches):
     counts = count_collectives()
     exec(code.replace('"cuda"', '"cpu"'), {"model": model, "loader": [batch_for(model, 1, 8)] * batches})
     weights = sum(parameter.full_tensor().double().sum().item() for parameter in model.parameters())
-    return {"losses": losses, "collectives": counts, "weights": weights,
-            "checkpointing": model.is_gradient_checkpointing}
+    return {
+        "losses": losses,
+        "collectives": counts,
+        "weights": weights,
+        "checkpointing": model.is_gradient_checkpointing,
+    }
 
 
 if __name__ == "__main__":

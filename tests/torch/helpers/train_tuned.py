@@ -162,8 +162,9 @@ def restarted():
     """The clock is dictated, so that the steps take as long as before, and then twice as long."""
     found = []
     for step_ns in (1e6, 1.2e6, 2e6):
-        with mock.patch.object(search.Search, "timings",
-                               lambda self, ns=step_ns: [search.Timing(ns, ns / 2) for _ in self._steps]):
+        with mock.patch.object(
+            search.Search, "timings", lambda self, ns=step_ns: [search.Timing(ns, ns / 2) for _ in self._steps]
+        ):
             found.append(compare())
     return found
 
@@ -213,8 +214,11 @@ def two_models():
             optimizer.zero_grad()
             sum(ddp(torch.randn(4, 8) + RANK).square().mean() for ddp in ddps).backward()
             optimizer.step()
-        return {"weights": [digest(ddp.parameters()) for ddp in ddps], "done": [t and t.done for t in tunings],
-                "buckets": [len(internals.built_buckets(ddp)) for ddp in ddps]}
+        return {
+            "weights": [digest(ddp.parameters()) for ddp in ddps],
+            "done": [t and t.done for t in tunings],
+            "buckets": [len(internals.built_buckets(ddp)) for ddp in ddps],
+        }
 
     return {"plain": run(lambda _: None), "tuned": heard(lambda: run(partial(tune, steps=STEPS, strategy="wfbp")))}
 
@@ -349,10 +353,14 @@ SCENARIOS = {
     "known gain": known_gain,
     "wrong arguments": wrong_arguments,
     # It declines.
-    "powersgd": lambda: compare(prepare=lambda ddp: ddp.register_comm_hook(
-        powerSGD_hook.PowerSGDState(None, start_powerSGD_iter=1000), powerSGD_hook.powerSGD_hook)),
-    "built-in hook": partial(compare, prepare=lambda ddp: ddp._register_builtin_comm_hook(
-        dist.BuiltinCommHookType.FP16_COMPRESS)),
+    "powersgd": lambda: compare(
+        prepare=lambda ddp: ddp.register_comm_hook(
+            powerSGD_hook.PowerSGDState(None, start_powerSGD_iter=1000), powerSGD_hook.powerSGD_hook
+        )
+    ),
+    "built-in hook": partial(
+        compare, prepare=lambda ddp: ddp._register_builtin_comm_hook(dist.BuiltinCommHookType.FP16_COMPRESS)
+    ),
     "late hook": partial(compare, between=at(10, hooked(default_hooks.fp16_compress_hook))),
     "join": partial(compare, around=lambda ddp: ddp.join(), steps=12 + 5 * RANK),
     "late join": partial(compare, between=at(10, joins_late)),
@@ -375,16 +383,16 @@ SCENARIOS = {
     "costs": injected(costs, "bytes_of"),
     "profile": injected(search, "profile_of"),
     "building": injected(DistributedDataParallel, "_ddp_init_helper", 1, arguments=VIEWS, to_none=False),
-    "stamp in the trial": injected(HostClock, "stamp", 60, kind="sometimes",
-                                   arguments=UNUSED),
+    "stamp in the trial": injected(HostClock, "stamp", 60, kind="sometimes", arguments=UNUSED),
     "end of a step": injected(internals, "is_reducing", 12),
     "verdict": injected(search, "Outcome"),
     "no memory": lambda: compare(fault=partial(mock.patch.object, search.MemoryHeadroom, "fits", lambda *_: RANK == 0)),
     "no program": partial(compare, fault=partial(mock.patch.dict, os.environ, MERGEWISE_PROGRAM="/nowhere")),
     "bad program": partial(with_program, "echo nonsense"),
     "slow program": partial(with_program, "exec sleep 5"),
-    "frozen later": partial(compare, arguments=UNUSED,
-                            between=at(3, lambda ddp: ddp.module.layers[0].requires_grad_(False))),
+    "frozen later": partial(
+        compare, arguments=UNUSED, between=at(3, lambda ddp: ddp.module.layers[0].requires_grad_(False))
+    ),
     "one rank only": partial(compare, call=lambda model: tune(model, STEPS) if RANK == 0 else None),
     "other settings": partial(compare, call=lambda model: tune(model, STEPS + RANK)),
     "warnings are errors": warnings_are_errors,

@@ -76,12 +76,21 @@ def train(call, steps=range(STEPS), model=None, scaler=None, arguments=None, pre
             done_after = step + 1
         if between:
             between(ddp, tuning, step)
-    hooks = sum(len(weight._post_accumulate_grad_hooks or ()) + len(weight._backward_hooks or ())
-                for weight in model.weights) + len(nn.modules.module._global_forward_pre_hooks)
+    hooks = sum(
+        len(weight._post_accumulate_grad_hooks or ()) + len(weight._backward_hooks or ()) for weight in model.weights
+    ) + len(nn.modules.module._global_forward_pre_hooks)
     weights = torch.cat(list(model.weights)).detach().float().numpy().tobytes()
-    return {"weights": hashlib.sha256(weights).hexdigest(), "unlike": unlike, "sparse": sparse, "hooks": hooks,
-            "tuning": tuning and vars(tuning), "built": internals.built_buckets(ddp), "done_after": done_after,
-            "hook": internals.comm_hook_name(ddp), "drew": not torch.equal(random, torch.get_rng_state())}
+    return {
+        "weights": hashlib.sha256(weights).hexdigest(),
+        "unlike": unlike,
+        "sparse": sparse,
+        "hooks": hooks,
+        "tuning": tuning and vars(tuning),
+        "built": internals.built_buckets(ddp),
+        "done_after": done_after,
+        "hook": internals.comm_hook_name(ddp),
+        "drew": not torch.equal(random, torch.get_rng_state()),
+    }
 
 
 heard = partial(tuned_training.heard, counts=lambda warning: "find_unused_parameters=True" not in str(warning))
@@ -97,19 +106,29 @@ def dictated(predicts_gain=True, factor=0.5):
         return self.asked
 
     def slow_network(*arguments, **options):
-        return {name: [(size, 1e6 * size) for size, _ in points]
-                for name, points in all_reduce(*arguments, **options).items()}
+        return {
+            name: [(size, 1e6 * size) for size, _ in points]
+            for name, points in all_reduce(*arguments, **options).items()
+        }
 
     with contextlib.ExitStack() as stack:
         stack.enter_context(mock.patch.object(search.Search, "advance", noting))
-        stack.enter_context(mock.patch.object(search.Search, "timings", lambda self: [
-            search.Timing(1e6 * (factor if candidate else 1), 1e5) for candidate in self.asked]))
+        stack.enter_context(
+            mock.patch.object(
+                search.Search,
+                "timings",
+                lambda self: [search.Timing(1e6 * (factor if candidate else 1), 1e5) for candidate in self.asked],
+            )
+        )
         stack.enter_context(mock.patch.object(search, "PLANNER_WAIT", 100))
         if predicts_gain:
             stack.enter_context(mock.patch.object(search, "all_reduce_costs", slow_network))
         else:
-            stack.enter_context(mock.patch.object(compression_costs, "_codec_times",
-                                                  lambda *given: [1e10 + time for time in codec(*given)]))
+            stack.enter_context(
+                mock.patch.object(
+                    compression_costs, "_codec_times", lambda *given: [1e10 + time for time in codec(*given)]
+                )
+            )
         yield
 
 
@@ -131,8 +150,10 @@ def only_own_buckets_win():
     """The user's cap makes three buckets, which the planner does not choose, and only those are fast."""
 
     def timings(self):
-        return [search.Timing(1e6 if not candidate else 2e5 if len(self.actual_bucket_sizes(True)) == 3 else 5e5, 1e5)
-                for candidate in self.asked]
+        return [
+            search.Timing(1e6 if not candidate else 2e5 if len(self.actual_bucket_sizes(True)) == 3 else 5e5, 1e5)
+            for candidate in self.asked
+        ]
 
     with dictated(), mock.patch.object(search.Search, "timings", timings):
         return heard(lambda: train(partial(tune, steps=SEARCH, compress=TOPK), arguments={"bucket_cap_mb": 0.001}))
@@ -180,8 +201,9 @@ def resumed(at, spoil=None, call=None, again=None, **options):
     whole = tuned(call=call, between=saves, steps=range(steps), **options)
     if spoil and RANK == 1:
         spoil(directory / "mergewise-rank1.pt")
-    rest = tuned(call={**(call or {}), "resume": directory, **(again or {})}, model=models[0], steps=range(at, steps),
-                 **options)
+    rest = tuned(
+        call={**(call or {}), "resume": directory, **(again or {})}, model=models[0], steps=range(at, steps), **options
+    )
     return {"whole": whole, "rest": rest, "dense": train(lambda _: None, range(steps))["weights"]}
 
 
@@ -192,10 +214,19 @@ def resumed_on_one_rank():
 
 def wrong_arguments():
     raised = []
-    for arguments in ({"compress": "top_k5"}, {"compress": "topk", "densty": 0.1}, {"compress": "topk,density=2"},
-                      {"compress": "dgc"}, {"compress": "signsgd", "as_optimizer": True}, {"compress": "signum"},
-                      {"compress": 3}, {"density": 0.1}, {"compress": "topk", "scaler": 2.0},
-                      {"compress": "topk", "start": -1}, {"resume": 3}):
+    for arguments in (
+        {"compress": "top_k5"},
+        {"compress": "topk", "densty": 0.1},
+        {"compress": "topk,density=2"},
+        {"compress": "dgc"},
+        {"compress": "signsgd", "as_optimizer": True},
+        {"compress": "signum"},
+        {"compress": 3},
+        {"density": 0.1},
+        {"compress": "topk", "scaler": 2.0},
+        {"compress": "topk", "start": -1},
+        {"resume": 3},
+    ):
         try:
             tune(Sums(), **arguments)
         except (TypeError, ValueError) as error:
@@ -223,8 +254,10 @@ SCENARIOS = {
     "large messages": partial(tuned, call={"compress": "topk,density=0.6", "strategy": "omgs"}),
     "start": partial(tuned, call={"start": 110}, steps=range(110 + STEPS)),
     "scaler": with_scaler,
-    **{name: partial(tuned, call={"compress": name, "steps": 20}, steps=range(22))
-       for name in ("fp16", "randk", "onebit", "qsgd", f"{TOPK},entries=compact")},
+    **{
+        name: partial(tuned, call={"compress": name, "steps": 20}, steps=range(22))
+        for name in ("fp16", "randk", "onebit", "qsgd", f"{TOPK},entries=compact")
+    },
     # It ends dense.
     "no promise": partial(tuned, False),
     "no promise for wfbp": partial(tuned, False, call={"strategy": "wfbp"}),

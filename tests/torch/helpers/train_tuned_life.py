@@ -132,8 +132,11 @@ def loads_weights(_, wraps=False):
     job.restore((*start[:-1], job.seen))
     if wraps:
         job.wrap()
-    return end(job.train(3), copies=len(pickle.dumps(copy.deepcopy(job.ddp))) > 0,
-               hooks=len(copy.deepcopy(job.model).weights._load_state_dict_pre_hooks))
+    return end(
+        job.train(3),
+        copies=len(pickle.dumps(copy.deepcopy(job.ddp))) > 0,
+        hooks=len(copy.deepcopy(job.model).weights._load_state_dict_pre_hooks),
+    )
 
 
 def swaps_weights(_):
@@ -182,8 +185,13 @@ def earlier_object(directory):
     job.train(11)
     first.save(directory)
     saved = torch.load(directory / f"mergewise-rank{RANK}.pt")
-    return end(job, first=vars(first), kept_text=first.text == text, question=saved["question"],
-               copied=copy.deepcopy(first).steps)
+    return end(
+        job,
+        first=vars(first),
+        kept_text=first.text == text,
+        question=saved["question"],
+        copied=copy.deepcopy(first).steps,
+    )
 
 
 def is_freed(_):
@@ -237,8 +245,9 @@ def out_of_memory(_, method, calls, **options):
 
 
 def no_memory_for_unused(_):
-    with on_second_rank(mock.patch.object(feedback.FeedbackExchange, "_room_for",
-                                          side_effect=torch.OutOfMemoryError("injected"))):
+    with on_second_rank(
+        mock.patch.object(feedback.FeedbackExchange, "_room_for", side_effect=torch.OutOfMemoryError("injected"))
+    ):
         return end(tuned({**TOPK, "steps": 30}, 24, ddp_arguments={"find_unused_parameters": True}))
 
 
@@ -357,25 +366,42 @@ def python_reducer(_):
 
 TIMED_TOPK, TIMED_WFBP = {**TOPK, "steps": 24}, {**WFBP, "steps": 22}
 SCENARIOS = {
-    "own hook": own_hook, "own hook with buckets": partial(own_hook, arguments=WFBP),
-    "late own hook": partial(own_hook, is_late=True), "fp16 hook": fp16_hook, "unfreezes": unfreezes,
-    "replaces a parameter": replaces_a_parameter, "new group and scaler": new_group_and_scaler,
-    "alternates": alternates, "plain hook": plain_hook_stays_behind, "find_buckets": searched_beside,
-    "earlier object": earlier_object, "freed": is_freed,
+    "own hook": own_hook,
+    "own hook with buckets": partial(own_hook, arguments=WFBP),
+    "late own hook": partial(own_hook, is_late=True),
+    "fp16 hook": fp16_hook,
+    "unfreezes": unfreezes,
+    "replaces a parameter": replaces_a_parameter,
+    "new group and scaler": new_group_and_scaler,
+    "alternates": alternates,
+    "plain hook": plain_hook_stays_behind,
+    "find_buckets": searched_beside,
+    "earlier object": earlier_object,
+    "freed": is_freed,
     "one rank rolls back": partial(one_rank_calls, resumes=True),
     "one rank calls": partial(one_rank_calls, resumes=False),
-    "one rank calls in the search": partial(one_rank_calls, resumes=False, steps=4), "calls differ": calls_differ,
-    "randk seeds": partial(seed_by_rank, compressor="randk"), "qsgd seeds": partial(seed_by_rank, compressor="qsgd"),
+    "one rank calls in the search": partial(one_rank_calls, resumes=False, steps=4),
+    "calls differ": calls_differ,
+    "randk seeds": partial(seed_by_rank, compressor="randk"),
+    "qsgd seeds": partial(seed_by_rank, compressor="qsgd"),
     "first residuals": partial(out_of_memory, method="new_memory", calls=0),
     "second bucket": partial(out_of_memory, method="new_memory", calls=1, scaled=True),
     "rebuilt bucket": partial(out_of_memory, method="new_message", calls=2, ddp_arguments=VIEWS),
-    "no memory to follow": no_memory_to_follow, "rejected gpu": rejected_gpu, "timed tensors": timed_tensors,
-    "distributed checkpoint": distributed_checkpoint, "before the optimizer": saved_before_the_optimizer,
+    "no memory to follow": no_memory_to_follow,
+    "rejected gpu": rejected_gpu,
+    "timed tensors": timed_tensors,
+    "distributed checkpoint": distributed_checkpoint,
+    "before the optimizer": saved_before_the_optimizer,
     "before the optimizer, dense again": partial(saved_before_the_optimizer, then=WFBP),
-    "static dataclass": static_dataclass, "no memory for unused": no_memory_for_unused,
-    "returns from compiled": returns_from_compiled, "swaps weights": swaps_weights, "drops residuals": drops_residuals,
-    "loads weights": loads_weights, "loads weights and wraps": partial(loads_weights, wraps=True),
-    "resumes under own hook": resumes_under_own_hook, "captured": captured,
+    "static dataclass": static_dataclass,
+    "no memory for unused": no_memory_for_unused,
+    "returns from compiled": returns_from_compiled,
+    "swaps weights": swaps_weights,
+    "drops residuals": drops_residuals,
+    "loads weights": loads_weights,
+    "loads weights and wraps": partial(loads_weights, wraps=True),
+    "resumes under own hook": resumes_under_own_hook,
+    "captured": captured,
     "compiled ddp": partial(compiled, arguments=TIMED_WFBP),
     "compiled ddp, compressed": partial(compiled, arguments=TIMED_TOPK, scaled=True),
     "compiled module": partial(compiled, arguments=TIMED_TOPK, where="module"),

@@ -21,14 +21,35 @@ from train_out_of_step import Net, step, two_replicas
 from tuned_job import EACH_ALONE, RANK, TOPK, TWO_BUCKETS, WFBP, Job, Sums, main, on_all_ranks, restart
 
 LENGTH = 40
-DDPS = [{}, {"gradient_as_bucket_view": True}, {"find_unused_parameters": True}, {"static_graph": True},
-        {"bucket_cap_mb": 0.009}]
-CALLS = [TOPK, {**TOPK, "steps": 12, "apart": True}, {**TOPK, "compress": "topk,density=0.05", "start": 2},
-         {"compress": "topk,density=0.01", "steps": 22}, {**WFBP, "steps": 10}]
+DDPS = [
+    {},
+    {"gradient_as_bucket_view": True},
+    {"find_unused_parameters": True},
+    {"static_graph": True},
+    {"bucket_cap_mb": 0.009},
+]
+CALLS = [
+    TOPK,
+    {**TOPK, "steps": 12, "apart": True},
+    {**TOPK, "compress": "topk,density=0.05", "start": 2},
+    {"compress": "topk,density=0.01", "steps": 22},
+    {**WFBP, "steps": 10},
+]
 FIXED_CALLS = [{"spec": "topk,density=0.01"}, {"spec": "topk,density=0.05", "start": 2}, {"spec": "none"}]
 UNEVEN = {"late rank": 2, "forward on one rank": 3, "unused on one rank": 2, "second group": 2}
-WEIGHTS = {"step": 8, "accumulate": 4, "overflow": 3, "finish the search": 3, "wrap again": 3, "call again": 2,
-           "call otherwise": 1, "save": 3, "load": 2, "roll back": 2, **UNEVEN}
+WEIGHTS = {
+    "step": 8,
+    "accumulate": 4,
+    "overflow": 3,
+    "finish the search": 3,
+    "wrap again": 3,
+    "call again": 2,
+    "call otherwise": 1,
+    "save": 3,
+    "load": 2,
+    "roll back": 2,
+    **UNEVEN,
+}
 HSDP_WEIGHTS = {"step": 4, "accumulate": 2, "call otherwise": 2, "roll back": 2, **UNEVEN}
 # A generator of their own puts these between the others, which stay the same for each seed.
 UPSETS = ("freeze", "model on one rank", "restart")
@@ -72,8 +93,11 @@ class Life:
     def apply(self, operation):
         job = self.job
         if operation in ("step", "accumulate", "overflow"):
-            self.advance("step", self.draw.choice((2, 3)) if operation == "accumulate" else 1,
-                         operation == "overflow" and job.scaler.is_enabled())
+            self.advance(
+                "step",
+                self.draw.choice((2, 3)) if operation == "accumulate" else 1,
+                operation == "overflow" and job.scaler.is_enabled(),
+            )
         elif operation in UNEVEN:
             self.step_unevenly(operation, self.draw.randrange(2))
         elif operation == "finish the search":
@@ -189,8 +213,10 @@ class Life:
         for event in events:
             self.advance(*event)
         if self.repeats_exactly:
-            require(torch.equal(self.job.weights, weights) and self.job.seen == seen,
-                    "a run that was saved and loaded equals one that was not")
+            require(
+                torch.equal(self.job.weights, weights) and self.job.seen == seen,
+                "a run that was saved and loaded equals one that was not",
+            )
             self.checked["loaded" if restarts else "rolled back"] += any(event[0] == "step" for event in events)
 
 

@@ -156,8 +156,10 @@ def shrinks(_, steps, call=compress_gradients, bypasses_hooks=False):
         ddp._forward_pre_hooks.clear()
     plain = DistributedDataParallel(Net(), process_group=group)
     pairs = [(step(ddp, number), step(plain, number)) for number in range(3)]
-    return {"error": max(float((ours - exact).norm() / exact.norm()) for ours, exact in pairs),
-            "compressed": tuning and tuning.compressed}
+    return {
+        "error": max(float((ours - exact).norm() / exact.norm()) for ours, exact in pairs),
+        "compressed": tuning and tuning.compressed,
+    }
 
 
 def by_hand(ddp):
@@ -174,8 +176,11 @@ def compiled_backward(_, calls, steps=3, wrap=DistributedDataParallel):
             for _ in range(steps):
                 finish(model(torch.randn(4, 64)))
     codes = [call.args[0] for call in compiles.call_args_list]
-    return {"frames": len(codes), "ours": [repr(code) for code in codes if "mergewise_torch" in code.co_filename],
-            "lossy_steps": tuning.lossy_steps if tuning else steps}
+    return {
+        "frames": len(codes),
+        "ours": [repr(code) for code in codes if "mergewise_torch" in code.co_filename],
+        "lossy_steps": tuning.lossy_steps if tuning else steps,
+    }
 
 
 def debugged(_, shards=False):
@@ -198,27 +203,39 @@ SCENARIOS = {
     "old vote, its rank first": partial(restarts, old_spec="int4", early=0),
     "absent before the restart": partial(restarts, old_spec="int8", old_steps=1),
     "old vote agrees": partial(restarts, old_spec="int8", callers=[1]),
-    "blocked": answers_while_blocked, "other class": other_class, "late to shard": late_to_shard,
-    "extra model": extra_model, "extra ddp": partial(extra_model, wraps_extra=True),
+    "blocked": answers_while_blocked,
+    "other class": other_class,
+    "late to shard": late_to_shard,
+    "extra model": extra_model,
+    "extra ddp": partial(extra_model, wraps_extra=True),
     "extra model, hsdp": partial(extra_model, wrap=sharded),
-    "critic": critic, "critic, unused": partial(critic, **UNUSED),
+    "critic": critic,
+    "critic, unused": partial(critic, **UNUSED),
     "critic, bf16": partial(critic, call=partial(compress_gradients, spec="bf16")),
-    "critic, tune": partial(critic, call=partial(tune, **TOPK), steps=12), "sparse": sparse_and_frozen,
-    **{f"frozen, {change}": partial(changes_while_frozen, change=change)
-       for change in ("none", "own hook", "resume", "topk,density=0.05")},
+    "critic, tune": partial(critic, call=partial(tune, **TOPK), steps=12),
+    "sparse": sparse_and_frozen,
+    **{
+        f"frozen, {change}": partial(changes_while_frozen, change=change)
+        for change in ("none", "own hook", "resume", "topk,density=0.05")
+    },
     "frozen, new ddp": partial(changes_while_frozen, change="new ddp", first=TOPK),
     "thawed too late": thawed_too_late,
-    "nested later": partial(nested, calls_last=False), "nested before": partial(nested, calls_last=True),
-    "unequal": partial(unequal_replicas, is_frozen=False), "unequal, frozen": partial(unequal_replicas, is_frozen=True),
-    "shrinks": partial(shrinks, steps=3), "shrinks before the vote": partial(shrinks, steps=0),
+    "nested later": partial(nested, calls_last=False),
+    "nested before": partial(nested, calls_last=True),
+    "unequal": partial(unequal_replicas, is_frozen=False),
+    "unequal, frozen": partial(unequal_replicas, is_frozen=True),
+    "shrinks": partial(shrinks, steps=3),
+    "shrinks before the vote": partial(shrinks, steps=0),
     "shrinks unseen": partial(shrinks, steps=3, bypasses_hooks=True),
     "shrinks by hand": partial(shrinks, steps=3, call=by_hand),
-    "compiled": partial(compiled_backward,
-                        calls=[partial(compress_gradients, spec=spec) for spec in ("topk", "int8", "bf16", "none")]),
+    "compiled": partial(
+        compiled_backward, calls=[partial(compress_gradients, spec=spec) for spec in ("topk", "int8", "bf16", "none")]
+    ),
     "compiled by hand": partial(compiled_backward, calls=[by_hand]),
     "compiled tune": partial(compiled_backward, calls=[partial(tune, **TOPK), partial(tune, **WFBP)], steps=12),
     "compiled hsdp": partial(compiled_backward, calls=[compress_gradients], wrap=sharded),
-    "debugged": debugged, "debugged hsdp": partial(debugged, shards=True),
+    "debugged": debugged,
+    "debugged hsdp": partial(debugged, shards=True),
 }
 
 if __name__ == "__main__":

@@ -41,9 +41,17 @@ def new_trainer(directory, fixed="", **options):
     from trainer_callback import TuneCallback
     from transformers import Trainer, TrainingArguments
 
-    arguments = TrainingArguments(directory, max_steps=STEPS, per_device_train_batch_size=2, learning_rate=1e-2,
-                                  gradient_accumulation_steps=2, disable_tqdm=True, use_cpu=True, ddp_backend="gloo",
-                                  **{"save_steps": SAVED, **options})
+    arguments = TrainingArguments(
+        directory,
+        max_steps=STEPS,
+        per_device_train_batch_size=2,
+        learning_rate=1e-2,
+        gradient_accumulation_steps=2,
+        disable_tqdm=True,
+        use_cpu=True,
+        ddp_backend="gloo",
+        **{"save_steps": SAVED, **options},
+    )
     trainer = Trainer(Net(), arguments, train_dataset=SAMPLES)
     callback = CompressCallback(trainer, fixed) if fixed else TuneCallback(trainer, **TUNE)
     trainer.add_callback(callback)
@@ -130,15 +138,25 @@ def with_lightning(directory, resumes, finds_rate=False, fits_again=False, fixed
 
     def fit(out, *more, checkpoint=None):
         saves = lightning.pytorch.callbacks.ModelCheckpoint(directory / out, "{step}", save_top_k=-1)
-        trainer = lightning.Trainer(strategy="ddp", devices=2, max_steps=STEPS, logger=False, enable_progress_bar=False,
-                                    callbacks=[callback, saves, *more], enable_model_summary=False)
+        trainer = lightning.Trainer(
+            strategy="ddp",
+            devices=2,
+            max_steps=STEPS,
+            logger=False,
+            enable_progress_bar=False,
+            callbacks=[callback, saves, *more],
+            enable_model_summary=False,
+        )
         with mock.patch.object(output, "warn") as warn:
             trainer.fit(task, torch.utils.data.DataLoader(SAMPLES, batch_size=4), ckpt_path=checkpoint)
         warn.assert_not_called()
 
     finder = lightning.pytorch.callbacks.LearningRateFinder(num_training_steps=3, update_attr=False)
-    fit("out", *[finder] * (finds_rate and not resumes),
-        checkpoint=directory / f"out/step={SAVED}.ckpt" if resumes else None)
+    fit(
+        "out",
+        *[finder] * (finds_rate and not resumes),
+        checkpoint=directory / f"out/step={SAVED}.ckpt" if resumes else None,
+    )
     first = copy.deepcopy((task, callback.tuning))
     if fits_again and not resumes:
         fit("second")
@@ -150,16 +168,27 @@ def result(run, directory, resumes):
     model, tuning = run(directory, resumes)
     weights = b"".join(parameter.detach().numpy().tobytes() for parameter in model.parameters())
     torch.distributed.barrier()
-    return {"weights": hashlib.sha256(weights).hexdigest(), **vars(tuning),
-            "counters": [tuning.steps, tuning.lossy_steps, tuning.bytes_sent]}
+    return {
+        "weights": hashlib.sha256(weights).hexdigest(),
+        **vars(tuning),
+        "counters": [tuning.steps, tuning.lossy_steps, tuning.bytes_sent],
+    }
 
 
-CASES = {"trainer": with_trainer, "sigterm": preempted, "rollback": rolled_back, "compiled": compiled,
-         "accelerate": with_accelerate, "lightning": with_lightning,
-         "lr finder": partial(with_lightning, finds_rate=True), "second fit": partial(with_lightning, fits_again=True),
-         "fixed trainer": partial(with_trainer, fixed=TUNE["compress"]),
-         "fixed accelerate": partial(with_accelerate, fixed="int8"), "fixed compiled": partial(compiled, fixed="int8"),
-         "fixed lightning": partial(with_lightning, fits_again=True, fixed="int4")}
+CASES = {
+    "trainer": with_trainer,
+    "sigterm": preempted,
+    "rollback": rolled_back,
+    "compiled": compiled,
+    "accelerate": with_accelerate,
+    "lightning": with_lightning,
+    "lr finder": partial(with_lightning, finds_rate=True),
+    "second fit": partial(with_lightning, fits_again=True),
+    "fixed trainer": partial(with_trainer, fixed=TUNE["compress"]),
+    "fixed accelerate": partial(with_accelerate, fixed="int8"),
+    "fixed compiled": partial(compiled, fixed="int8"),
+    "fixed lightning": partial(with_lightning, fits_again=True, fixed="int4"),
+}
 
 
 def warm_up():
@@ -169,10 +198,13 @@ def warm_up():
 
 if __name__ == "__main__":
     # Some cases search twice, and a plan from real times could differ between the two.
-    with mock.patch.object(compressed, "compressed_candidates",
-                           lambda *_: [Buckets({"bucket_cap_mb_list": [0.001, 1.0]}, [], 1.0)]):
-        found = {case: [result(CASES[case], Path(sys.argv[1], case), resumes) for resumes in (False, True)]
-                 for case in sys.argv[2:]}
+    with mock.patch.object(
+        compressed, "compressed_candidates", lambda *_: [Buckets({"bucket_cap_mb_list": [0.001, 1.0]}, [], 1.0)]
+    ):
+        found = {
+            case: [result(CASES[case], Path(sys.argv[1], case), resumes) for resumes in (False, True)]
+            for case in sys.argv[2:]
+        }
     Path(sys.argv[1], f"{os.environ['RANK']}.json").write_text(json.dumps(found))
     torch.distributed.barrier()
     torch.distributed.destroy_process_group()

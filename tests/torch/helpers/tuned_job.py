@@ -39,8 +39,11 @@ class Sums(nn.Module):
 
     def forward(self, gradient, unused=None, in_backward=None):
         """`in_backward` is called once the gradient of the last weight is ready, and before the others are."""
-        terms = [(weight, part) for index, (weight, part) in enumerate(zip(self.weights, gradient.split(SIZES),
-                                                                           strict=True)) if index != unused]
+        terms = [
+            (weight, part)
+            for index, (weight, part) in enumerate(zip(self.weights, gradient.split(SIZES), strict=True))
+            if index != unused
+        ]
         first = sum((weight * part).sum() for weight, part in terms[:-1])
         if in_backward is not None:
             first.register_hook(lambda _: in_backward())
@@ -142,27 +145,48 @@ class Job:
         """Returns whether weights and saved residuals add up to the dense training. All ranks must call it."""
         saved = self.tuning.state_dict()[f"rank{RANK}"][0]["compression"]
         hook = saved["hook"] or {"residuals": {}, "scale": 1}
-        own = torch.cat([torch.zeros(size) + saved["owed"].get(f"weights.{index}", 0)
-                         + hook["residuals"].get(f"weights.{index}", 0) / hook["scale"]
-                         for index, size in enumerate(SIZES)])
+        own = torch.cat(
+            [
+                torch.zeros(size)
+                + saved["owed"].get(f"weights.{index}", 0)
+                + hook["residuals"].get(f"weights.{index}", 0) / hook["scale"]
+                for index, size in enumerate(SIZES)
+            ]
+        )
         return torch.equal(self.weights - sum(on_all_ranks(own)) / 2, self.dense_weights)
 
     def summary(self):
-        return {**vars(self.tuning), "was_lossy": self.was_lossy, "reported": self.reported, "seen": self.seen,
-                "collectives": self.collectives, "replicas_equal": torch.equal(*on_all_ranks(self.weights))}
+        return {
+            **vars(self.tuning),
+            "was_lossy": self.was_lossy,
+            "reported": self.reported,
+            "seen": self.seen,
+            "collectives": self.collectives,
+            "replicas_equal": torch.equal(*on_all_ranks(self.weights)),
+        }
 
 
 @contextlib.contextmanager
 def dictated():
     """Without a strategy, a candidate's steps take twice as long, so that a compressor is tried and given up."""
     dense = [Buckets({}, [DENSE_BYTES], 2.0), Buckets(EACH_ALONE, [], 2.0)]
-    with mock.patch.multiple(search, candidates=lambda *_: dense, find_binary=str, load_result=lambda *_: None,
-                             save_result=lambda *_: ""), \
-            mock.patch.multiple(compressed, candidates=lambda *_: dense, find_binary=str,
-                                with_compression=lambda *_: {},
-                                compressed_candidates=lambda *_: [Buckets(TWO_BUCKETS, [], 1.0)]), \
-            mock.patch.multiple(search.Search, _profile=lambda *_: {"tensors": []}, timings=lambda self: [
-                search.Timing(2e6 if is_candidate else 1e6, 1e5) for is_candidate in self._schedule]):
+    with (
+        mock.patch.multiple(
+            search, candidates=lambda *_: dense, find_binary=str, load_result=lambda *_: None, save_result=lambda *_: ""
+        ),
+        mock.patch.multiple(
+            compressed,
+            candidates=lambda *_: dense,
+            find_binary=str,
+            with_compression=lambda *_: {},
+            compressed_candidates=lambda *_: [Buckets(TWO_BUCKETS, [], 1.0)],
+        ),
+        mock.patch.multiple(
+            search.Search,
+            _profile=lambda *_: {"tensors": []},
+            timings=lambda self: [search.Timing(2e6 if is_candidate else 1e6, 1e5) for is_candidate in self._schedule],
+        ),
+    ):
         yield
 
 
@@ -170,8 +194,11 @@ def heard(action):
     with warnings.catch_warnings(record=True) as warned, contextlib.redirect_stdout(io.StringIO()) as said:
         warnings.simplefilter("always")
         found = action()
-    return {**found, "said": said.getvalue().splitlines(),
-            "warned": [str(one.message) for one in warned if "mergewise" in one.filename + str(one.message)]}
+    return {
+        **found,
+        "said": said.getvalue().splitlines(),
+        "warned": [str(one.message) for one in warned if "mergewise" in one.filename + str(one.message)],
+    }
 
 
 def main(run, ends_like_a_script=()):

@@ -58,9 +58,10 @@ def digest(tensors):
 
 
 def hooks_in(module):
-    return (sum(len(part._forward_pre_hooks) + len(part._forward_hooks) + len(vars(part._forward_pre_hooks))
-                for part in module.modules())
-            + sum(len(parameter._post_accumulate_grad_hooks or ()) for parameter in module.parameters()))
+    return sum(
+        len(part._forward_pre_hooks) + len(part._forward_hooks) + len(vars(part._forward_pre_hooks))
+        for part in module.modules()
+    ) + sum(len(parameter._post_accumulate_grad_hooks or ()) for parameter in module.parameters())
 
 
 def optimizer_hooks():
@@ -78,8 +79,19 @@ def hooks_of_the_search(ddp):
     return hooks_in(ddp.module) + len(ddp._forward_hooks) + max(len(ddp._forward_pre_hooks) - 1, 0) + optimizer_hooks()
 
 
-def train(call, kind="", arguments=None, prepare=None, passes=1, run=backward, between=None, when="before",
-          to_none=True, steps=STEPS + 3, around=None):
+def train(
+    call,
+    kind="",
+    arguments=None,
+    prepare=None,
+    passes=1,
+    run=backward,
+    between=None,
+    when="before",
+    to_none=True,
+    steps=STEPS + 3,
+    around=None,
+):
     torch.manual_seed(RANK)
     random.seed(RANK)
     model = Net(kind)
@@ -104,12 +116,17 @@ def train(call, kind="", arguments=None, prepare=None, passes=1, run=backward, b
                 done_after = step + 1
             if between:
                 between(ddp, step)
-    return {"trace": [*trace, random.random()], "built": internals.built_buckets(ddp), "done_after": done_after,
-            "weights": torch.cat([p.detach().flatten().float() for p in model.parameters()]).tolist(),
-            "tuning": tuning and vars(tuning), "hooks": hooks_of_the_search(ddp),
-            "logged_error": ddp._get_ddp_logging_data().get("has_error", 0),
-            "hook": internals.comm_hook_name(ddp),
-            "gradients": [p.numel() * p.element_size() for p in model.parameters() if p.requires_grad]}
+    return {
+        "trace": [*trace, random.random()],
+        "built": internals.built_buckets(ddp),
+        "done_after": done_after,
+        "weights": torch.cat([p.detach().flatten().float() for p in model.parameters()]).tolist(),
+        "tuning": tuning and vars(tuning),
+        "hooks": hooks_of_the_search(ddp),
+        "logged_error": ddp._get_ddp_logging_data().get("has_error", 0),
+        "hook": internals.comm_hook_name(ddp),
+        "gradients": [p.numel() * p.element_size() for p in model.parameters() if p.requires_grad],
+    }
 
 
 def heard(action, counts=lambda warning: "mergewise" in str(warning.message)):
@@ -118,12 +135,18 @@ def heard(action, counts=lambda warning: "mergewise" in str(warning.message)):
         found = action()
     lines = said.getvalue().splitlines()
     began = [line for line in lines[:1] if "tune searches" in line]
-    return {**found, "began": began, "said": lines[len(began):],
-            "warned": [str(warning.message) for warning in warned if counts(warning)]}
+    return {
+        **found,
+        "began": began,
+        "said": lines[len(began) :],
+        "warned": [str(warning.message) for warning in warned if counts(warning)],
+    }
 
 
 def compare(strategy="wfbp", call=None, fault=contextlib.nullcontext, **options):
     plain = heard(lambda: train(lambda _: None, **options))
     with fault():
-        return {"plain": plain,
-                "tuned": heard(lambda: train(call or partial(tune, steps=STEPS, strategy=strategy), **options))}
+        return {
+            "plain": plain,
+            "tuned": heard(lambda: train(call or partial(tune, steps=STEPS, strategy=strategy), **options)),
+        }

@@ -15,8 +15,17 @@ from mock_hub import TOKEN, MockHub
 from needs import NEW_TORCH_PYTHON, skip_or_fail
 
 PROGRAM = os.environ.get("MERGEWISE_PROGRAM", Path(__file__).resolve().parents[3] / "build/release/bin/mergewise")
-LLAMA = {"model_type": "llama", "hidden_size": 32, "intermediate_size": 64, "num_hidden_layers": 2, "vocab_size": 100,
-         "num_attention_heads": 2, "num_key_value_heads": 2, "head_dim": 16, "max_position_embeddings": 16}
+LLAMA = {
+    "model_type": "llama",
+    "hidden_size": 32,
+    "intermediate_size": 64,
+    "num_hidden_layers": 2,
+    "vocab_size": 100,
+    "num_attention_heads": 2,
+    "num_key_value_heads": 2,
+    "head_dim": 16,
+    "max_position_embeddings": 16,
+}
 GEMMA = {**LLAMA, "model_type": "gemma"}
 ADAPTER = {"peft_type": "LORA", "r": 2, "target_modules": ["q_proj"], "inference_mode": True}
 BLOCK = 4 * 32 * 32 + 3 * 32 * 64 + 2 * 32
@@ -33,12 +42,24 @@ class User:
         python.chmod(0o755)
         self.environment = {
             **{key: value for key, value in os.environ.items() if not key.startswith(("HF_", "HUGGING"))},
-            "HF_ENDPOINT": hub.url, "HF_HOME": str(directory / "hf"), "no_proxy": "127.0.0.1", "OMP_NUM_THREADS": "1",
-            "MERGEWISE_CACHE": str(directory / "cache"), "MERGEWISE_PYTHON": str(python), "MERGEWISE_REPORT": "off"}
+            "HF_ENDPOINT": hub.url,
+            "HF_HOME": str(directory / "hf"),
+            "no_proxy": "127.0.0.1",
+            "OMP_NUM_THREADS": "1",
+            "MERGEWISE_CACHE": str(directory / "cache"),
+            "MERGEWISE_PYTHON": str(python),
+            "MERGEWISE_REPORT": "off",
+        }
 
     def run(self, line: str, code: int = 0, **environment: str) -> subprocess.CompletedProcess:
-        done = subprocess.run([PROGRAM, *line.split()], cwd=self.directory, env={**self.environment, **environment},
-                              capture_output=True, text=True, timeout=400)
+        done = subprocess.run(
+            [PROGRAM, *line.split()],
+            cwd=self.directory,
+            env={**self.environment, **environment},
+            capture_output=True,
+            text=True,
+            timeout=400,
+        )
         assert done.returncode == code, done.stderr
         return done
 
@@ -76,9 +97,18 @@ def test_a_name_on_the_hub_with_lora_is_exported_once(user):
 
 def test_ranks_run_a_name_on_the_hub(user):
     user.hub.models["me/tiny"] = {"config.json": GEMMA}
-    (user.directory / "run.yaml").write_text(json.dumps({
-        "name": "run", "workloads": [{"model": "me/tiny", "batch": 2, "lora": 2}], "strategies": ["ddp"], "ranks": [2],
-        "compute": {"mode": "gemm"}, "iterations": {"block": 2, "max": 10, "target": 0.5}}))
+    (user.directory / "run.yaml").write_text(
+        json.dumps(
+            {
+                "name": "run",
+                "workloads": [{"model": "me/tiny", "batch": 2, "lora": 2}],
+                "strategies": ["ddp"],
+                "ranks": [2],
+                "compute": {"mode": "gemm"},
+                "iterations": {"block": 2, "max": 10, "target": 0.5},
+            }
+        )
+    )
     result = json.loads(user.run("run run.yaml --json").stdout)
     assert {case["status"] for case in result["cases"]} == {"ok"} and user.starts() == 2
     assert result["config"]["workloads"] == [{"model": "me/tiny", "batch": 2, "lora": 2}]
@@ -147,8 +177,14 @@ def test_no_code_of_a_download_is_run(user):
 
 
 def test_a_pipeline_stands_for_its_denoiser(user):
-    unet = {"_class_name": "UNet2DModel", "block_out_channels": [32], "layers_per_block": 1, "sample_size": 8,
-            "down_block_types": ["DownBlock2D"], "up_block_types": ["UpBlock2D"]}
+    unet = {
+        "_class_name": "UNet2DModel",
+        "block_out_channels": [32],
+        "layers_per_block": 1,
+        "sample_size": 8,
+        "down_block_types": ["DownBlock2D"],
+        "up_block_types": ["UpBlock2D"],
+    }
     user.hub.models["me/pipe"] = {"model_index.json": {"_class_name": "DDPMPipeline"}, "unet/config.json": unet}
     text = " ".join(user.run("simulate --model me/pipe --image-size 16 --gpu a100 --ranks 2").stdout.split())
     assert "an image of 3 x 16 x 16" in text and "Only the UNet2DModel counts" in text
@@ -160,11 +196,18 @@ def test_a_config_of_timm_has_its_classes_and_takes_no_tokens(user):
     assert "--sequence-length does not apply" in user.error("describe mine --sequence-length 8")
 
 
-@pytest.mark.parametrize(("file", "config", "cause"), [
-    ("config.json", {"architecture": "resnet18", "num_classes": "10"}, '`num_classes` is "10", expected'),
-    ("config.json", {"_class_name": "UNet2DModel", "block_out_channels": [32.0, 32, 32, 32]},
-     "`block_out_channels` is [32.0, 32, 32, 32], expected"),
-    ("adapter_config.json", {**ADAPTER, "r": None}, "`r` is null, expected a value like 8")])
+@pytest.mark.parametrize(
+    ("file", "config", "cause"),
+    [
+        ("config.json", {"architecture": "resnet18", "num_classes": "10"}, '`num_classes` is "10", expected'),
+        (
+            "config.json",
+            {"_class_name": "UNet2DModel", "block_out_channels": [32.0, 32, 32, 32]},
+            "`block_out_channels` is [32.0, 32, 32, 32], expected",
+        ),
+        ("adapter_config.json", {**ADAPTER, "r": None}, "`r` is null, expected a value like 8"),
+    ],
+)
 def test_a_mistyped_number_is_named(user, file, config, cause):
     write_config(user.directory / "mine", GEMMA)
     (user.directory / "mine" / file).write_text(json.dumps(config))
@@ -173,9 +216,16 @@ def test_a_mistyped_number_is_named(user, file, config, cause):
 
 def test_a_model_that_loops_over_its_images_is_recorded_for_the_batch(user):
     text = {**LLAMA, "model_type": "qwen2_vl_text", "rope_parameters": {"mrope_section": [2, 3, 3]}}
-    write_config(user.directory / "mine", {
-        "model_type": "qwen2_vl", "text_config": text, "image_token_id": 99, "vision_start_token_id": 98,
-        "vision_config": {"depth": 1, "embed_dim": 32, "hidden_size": 32, "num_heads": 2}})
+    write_config(
+        user.directory / "mine",
+        {
+            "model_type": "qwen2_vl",
+            "text_config": text,
+            "image_token_id": 99,
+            "vision_start_token_id": 98,
+            "vision_config": {"depth": 1, "embed_dim": 32, "hidden_size": 32, "num_heads": 2},
+        },
+    )
     answer = " ".join(user.run("simulate --model mine --image-size 56 --batch 3 --gpu a100 --ranks 2").stdout.split())
     assert "batch 3" in answer and "an image of 3 x 56 x 56 and 16 tokens" in answer and user.starts() == 1
     assert "batch 1" in user.run("simulate --model mine --image-size 56 --gpu a100 --ranks 2").stdout
@@ -201,7 +251,8 @@ def test_own_code_is_recorded_on_fake_or_real_tensors(user):
         "        return super().forward(x) * (2 if self.bias.sum() > 0 else 3)\n"
         "def plain(): return torch.nn.Linear(8, 4)\n"
         "def branching(): return Net(8, 4)\n"
-        "def inputs(batch): return torch.ones(batch, 8)\n")
+        "def inputs(batch): return torch.ones(batch, 8)\n"
+    )
     export = "export --shapes --inputs my:inputs --model my:"
     user.run(export + "plain")
     assert "The work depends on values" in user.run(export + "branching").stderr
@@ -215,14 +266,16 @@ def test_own_code_may_load_pretrained_weights(user):
     (user.directory / "my.py").write_text(
         "from transformers import LlamaConfig, LlamaForCausalLM\n"
         f"LlamaForCausalLM(LlamaConfig(**{LLAMA})).save_pretrained('saved')\n"
-        "def build(): return LlamaForCausalLM.from_pretrained('saved')\n")
+        "def build(): return LlamaForCausalLM.from_pretrained('saved')\n"
+    )
     user.run("export --shapes --model my:build --input-dtype long --vocab 100 --input-shape 8 --lora 2 -o mine.yaml")
     assert user.trained("mine.yaml") == 2 * LORA_PER_RANK
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("model", ["bert_base", "bert_large", "gpt2", "llama_3_2_1b", "llama_3_8b", "llama_3_70b",
-                                   "vit_b16"])
+@pytest.mark.parametrize(
+    "model", ["bert_base", "bert_large", "gpt2", "llama_3_2_1b", "llama_3_8b", "llama_3_70b", "vit_b16"]
+)
 def test_lora_freezes_exactly_the_built_in_model(user, model):
     user.run(f"export --shapes --model {model} --lora 1 -o lora.json")
     frozen = json.loads((user.directory / "lora.json").read_text())["frozen_tensors"]

@@ -14,8 +14,22 @@ pytestmark = pytest.mark.nightly
 ROOT = Path(__file__).resolve().parents[3]
 PROGRAM = os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")
 WORKING = {
-    "transformers": ["gemma3_text", "phi3", "qwen3_moe", "mixtral", "deepseek_v3", "llama4", "qwen2_audio",
-                     "modernbert", "t5", "whisper", "wav2vec2", "clip", "dinov2", "rt_detr"],
+    "transformers": [
+        "gemma3_text",
+        "phi3",
+        "qwen3_moe",
+        "mixtral",
+        "deepseek_v3",
+        "llama4",
+        "qwen2_audio",
+        "modernbert",
+        "t5",
+        "whisper",
+        "wav2vec2",
+        "clip",
+        "dinov2",
+        "rt_detr",
+    ],
     "diffusers": ["UNet2DConditionModel", "FluxTransformer2DModel", "WanTransformer3DModel"],
     "timm": ["convnext_tiny", "efficientnet_b0", "swin_tiny_patch4_window7_224"],
 }
@@ -26,7 +40,11 @@ def compare(library: str, name: str, directory: Path) -> subprocess.CompletedPro
         skip_or_fail(f"there is no {NEW_TORCH_PYTHON}: run ci/setup.sh --tests")
     return subprocess.run(
         [NEW_TORCH_PYTHON, ROOT / "tests/torch/helpers/popular_architectures.py", library, name, directory],
-        env={**os.environ, "PYTHONPATH": str(ROOT / "python")}, capture_output=True, text=True, timeout=900)
+        env={**os.environ, "PYTHONPATH": str(ROOT / "python")},
+        capture_output=True,
+        text=True,
+        timeout=900,
+    )
 
 
 @pytest.mark.parametrize(("library", "name"), [(library, name) for library in WORKING for name in WORKING[library]])
@@ -35,8 +53,13 @@ def test_the_gradients_are_pytorchs_and_the_file_gets_an_answer(library, name, t
     assert done.returncode == 0, done.stderr
     for what, (recorded, real) in json.loads(done.stdout).items():
         assert recorded == real, what
-    done = subprocess.run([PROGRAM, "simulate", "--model=model.json", "--gpu=h100", "--ranks=8", "--no-report"],
-                          cwd=tmp_path, capture_output=True, text=True, timeout=300)
+    done = subprocess.run(
+        [PROGRAM, "simulate", "--model=model.json", "--gpu=h100", "--ranks=8", "--no-report"],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=300,
+    )
     assert done.returncode == 0 and "A sample has" in " ".join(done.stdout.split()), done.stderr
 
 

@@ -34,9 +34,20 @@ def test_lightnings_training_step_runs_if_it_takes_the_inputs():
     assert other["traits"] == {"unused_parameters": ["decoder.weight", "decoder.bias"]}
 
 
-@pytest.mark.parametrize(("kind", "layers"), [
-    ("mamba", 1), ("gpt_oss", 2), nightly("mamba2", 1), nightly("qwen3_5_text", 4), nightly("jamba", 1),
-    nightly("falcon_h1", 1), nightly("kimi_linear", 1), nightly("rwkv", 2), nightly("recurrent_gemma", 3)])
+@pytest.mark.parametrize(
+    ("kind", "layers"),
+    [
+        ("mamba", 1),
+        ("gpt_oss", 2),
+        nightly("mamba2", 1),
+        nightly("qwen3_5_text", 4),
+        nightly("jamba", 1),
+        nightly("falcon_h1", 1),
+        nightly("kimi_linear", 1),
+        nightly("rwkv", 2),
+        nightly("recurrent_gemma", 3),
+    ],
+)
 def test_layers_stay_and_saved_bytes_follow_the_tokens(kind, layers):
     short, long = (of_config(kind, length, layers) for length in (512, 8192))
     saved = [sum(layer.get("saved_bytes", [0])[0] for layer in document["layers"]) for document in (short, long)]
