@@ -60,7 +60,10 @@ check_layers() {
 }
 check_spelling() { listed ':!tests/golden' ':!*.svg' | xargs -0 codespell --ignore-words ci/support/spelling.txt; }
 check_shell() { listed '*.sh' '*.sbatch' .ci/run | xargs -0 shellcheck --format=gcc; }
-check_ruff() { listed '*.py' | new_python ruff check --quiet --output-format concise; }
+check_ruff() {
+  listed '*.py' | new_python ruff check --quiet --output-format concise &&
+    listed '*.py' | new_python ruff format --quiet --diff
+}
 check_headers() { configure && $python ci/check_cpp.py headers; }
 check_mypy() {
   local torch

@@ -174,7 +174,8 @@ def with_intervals(config: str, record: Json) -> str:
             wrapped(
                 f"{_slowed(pooled)} The smallest collective took {latency}{units.NBSP}µs. A launch took up to "
                 f"{max(pooled['seconds']) / 60:.0f} minutes. The median error of the predictions is "
-                f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. Of the {len(errors)} "
+                f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. "
+                f"Of the {len(errors)} "
                 f"cases, {pooled['disturbed']} {'was' if pooled['disturbed'] == 1 else 'were'} flagged as disturbed."
             ),
         ]

@@ -28,6 +28,7 @@ FAULTS = {
     "shell": ("ci/bad.sh", lambda text: f"#!/usr/bin/env bash\n# {SPDX}\nrm $1\n"),
     "format": ("bench/core/thing.cpp", lambda text: text.replace("  return", "return").replace("{ return", "{return")),
     "ruff": ("ci/new.py", lambda text: "import os\n"),
+    "ruff (format)": ("ci/new.py", lambda text: "SIZES = [ 1,2 ]\n"),
     "ruff (test)": ("tests/test_new.py", lambda text: "import os\n"),
     "mypy": ("ci/new.py", lambda text: "def half(x):\n    return x / 2\n"),
     "layers (Python)": ("python/mergewise_torch/unheard_of.py", lambda text: "import os\n"),

@@ -90,7 +90,7 @@ class _Session:
         self.read = 0  # The number of runs that have been read.
 
     def look(self, pairs: int, alpha: float) -> list[Row]:
-        """Runs or reads benchmarks until there are `pairs` pairs, and compares them at the significance level `alpha`."""
+        """Runs or reads benchmarks until there are `pairs` pairs, and compares them at significance level `alpha`."""
         for index in range(self.read, 2 * pairs):
             side = self.state.order[index]
             directory = self.options.out / side / f"{index // 2 + 1:02}"

@@ -15,7 +15,7 @@ _ALPHAS = {FIRST: 0.01, SECOND: 0.01, CONFIRMED: 0.03}
 
 
 def is_suspect(row: Row) -> bool:
-    """Whether a case is slower, or is unclear with a slowdown of half its threshold or of 5 %, or its collectives are."""
+    """Whether a case is slower, or is unclear with a slowdown of half its threshold or 5 %, or its collectives are."""
     halfway = math.log1p(row.threshold or math.inf) / 2
     return (
         row.verdict == "slower"

@@ -46,14 +46,16 @@ def two_jobs(*more):
                 case("dear", 70, 1),
             ],
             "`dear` is fastest",
-            "DDP cannot follow `dear`, which also rules out clipping. The fastest that can clip is `megatron`, at −20.0 %. "
+            "DDP cannot follow `dear`, which also rules out clipping. "
+            "The fastest that can clip is `megatron`, at −20.0 %. "
             "The fastest that DDP can follow is `tuned`, at −10.0 %.",
         ),
         ([case("ddp", 100, 1), case("tuned", 99, 1)], "No strategy is measurably faster than DDP's default.", ""),
         ([case("ddp", 100, 1), case("wfbp", 200, 1)], "DDP's default is fastest.", ""),
         (
             [case("ddp", 100, 1, count=4), case("tuned", 80, 1)],
-            "`tuned` is ahead, on too few samples to call it fastest: −20.0 % step time against DDP's default (undecided).",
+            "`tuned` is ahead, on too few samples to call it fastest: "
+            "−20.0 % step time against DDP's default (undecided).",
             "",
         ),
         ([case("single", 100), case("wfbp", 80)], "`wfbp` is predicted to be fastest.", ""),

@@ -56,7 +56,8 @@ def test_the_cpu_path_passes_and_the_rest_is_skipped_also_under_a_launcher(progr
         ("exit 0", "it exited with 0 and without a verdict"),
         ("echo 'selftest passed: fine'; kill -9 $$", "it crashed with signal 9: selftest passed: fine"),
         (
-            f"echo 'selftest failed: {getpass.getuser()}@{socket.gethostname()} ada.l, 10.1.2.3:80, [fd00::7], /us/x/a.so, "
+            f"echo 'selftest failed: {getpass.getuser()}@{socket.gethostname()} ada.l, 10.1.2.3:80, "
+            "[fd00::7], /us/x/a.so, "
             "GPU-0123abcd-45ef, NCCL 2.30.7 at 12:30:01'",
             "NAME@NAME NAME, ADDRESS:80, [ADDRESS], .../a.so, GPU-..., NCCL 2.30.7 at 12:30:01",
         ),

@@ -89,7 +89,8 @@ GIVEN_UP = by_case(
 )
 DECLINED = by_case(
     {
-        "find_unused_parameters": """bert_unused_pooler branch_skipped_on_one_rank each_rank_its_expert later_other_experts
+        "find_unused_parameters": """bert_unused_pooler branch_skipped_on_one_rank each_rank_its_expert
+            later_other_experts
                                  later_other_order layer_is_frozen_later""",
         "static_graph": "static_graph",
         "allreduce_hook": "hook_before",
@@ -98,7 +99,8 @@ DECLINED = by_case(
         "Lamb is not known to update tensor by tensor": "unknown_optimizer unknown_optimizer_on_one_rank",
         "no parameter of this model": "optimizer_of_another_model",
         "complex": "complex_weight",
-        "for another model": "plan_with_other_names plan_with_fewer_tensors plan_with_other_shapes plan_with_other_bytes",
+        "for another model": "plan_with_other_names plan_with_fewer_tensors plan_with_other_shapes "
+        "plan_with_other_bytes",
         "different arguments": "plans_differ",
         "without a pass through": "without_ddp",
         "torch.compile": "compiled",

@@ -68,7 +68,7 @@ class Parameters:
             ) from None
 
     def sizes(self, names: Names) -> list[int]:
-        """Returns the number of bucket elements of each parameter. A bucket stores a complex number as two real ones."""
+        """Returns each parameter's number of bucket elements. A bucket stores a complex number as two real ones."""
         return [self.by_name[name].numel() * (2 if self.by_name[name].is_complex() else 1) for name in names]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Defines the experiment's two models and their batches. They are plain modules, so real DDP ranks can train them too."""
+"""Defines the experiment's two models and their batches. They are plain modules, so real DDP ranks can train them."""
 
 import hashlib
 from abc import ABC, abstractmethod

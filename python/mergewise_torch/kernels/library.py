@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds and loads the shared libraries with the compression kernels. kernels/capi/mergewise.h declares their functions."""
+"""Finds and loads the compression kernels' shared libraries. kernels/capi/mergewise.h declares their functions."""
 
 import ctypes
 import functools

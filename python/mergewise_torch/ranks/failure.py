@@ -76,7 +76,7 @@ class FailureChannel:
 
     @contextlib.contextmanager
     def watched(self) -> Iterator[None]:
-        """Runs a thread that aborts this rank's NCCL communicators on request, since a peer's abort does not wake it."""
+        """Runs a thread that aborts this rank's NCCL communicators on request, as a peer's abort does not wake it."""
         over = threading.Event()
 
         def watch() -> None:

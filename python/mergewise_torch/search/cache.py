@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Caches the result of a bucket search in a file, so that a job with the same model and setup need not measure again."""
+"""Caches the result of a bucket search in a file, so a job with the same model and setup need not measure again."""
 
 import hashlib
 import json

@@ -149,7 +149,8 @@ class CompressedSearch(Search):
             ""
             if fits
             else (
-                f"rank {ranks.rank} has no memory to spare for the {size / 2**20:.0f} MiB that this needs, of which up to "
+                f"rank {ranks.rank} has no memory to spare for the {size / 2**20:.0f} MiB that this needs, "
+                f"of which up to "
                 f"{of_nccl / 2**20:.0f} MiB are NCCL's own buffers: set NCCL_MAX_P2P_NCHANNELS=2 to make those smaller"
             )
         )

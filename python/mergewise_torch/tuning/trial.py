@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the trial of tune(): it interleaves baseline and candidate steps, and decides when to stop. It needs no PyTorch."""
+"""Runs the trial of tune(): it interleaves baseline and candidate steps, and decides when to stop.
+
+It needs no PyTorch.
+"""
 
 import itertools
 import math

@@ -189,7 +189,7 @@ class _Levels:
         return Trend(Finding(verdict, change, *interval, limits[0]), old.mean(), self.steps)
 
     def cause(self, sign: float, threshold: float) -> tuple[str, int]:
-        """Returns ("step", index) for the latest step above the threshold, or ("drift", index) if a ramp fits better."""
+        """Returns ("step", index) for the latest step over the threshold, or ("drift", index) if a ramp fits better."""
         jumps = [sign * float(new.mean() - old.mean()) for old, new in pairwise(self.parts)]
         steps = [begin for begin, jump in zip(self.begins[1:], jumps, strict=True) if jump >= threshold]
         begin, left = _best_ramp(self.calm.values[self.begins[0] :])

@@ -57,7 +57,7 @@ class _Check:
         return new.has(self.newest) and bool(old.entries) and not new.has(old.entries[-1])
 
     def absent(self, line: Line) -> Row | None:
-        """Reports a case without a new value. Returns None if it ended before the baseline or moved to another machine."""
+        """Reports a case without a new value. Returns None if it ended before the baseline or changed its machine."""
         expected = bool(line.entries) and max([line.entries[-1], *line.repeated]) >= self.baseline_of(line)
         if problem := line.problems.get(self.newest):
             verdict = "skipped" if not expected and problem.kind == "skipped" else "missing"

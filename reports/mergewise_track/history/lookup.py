@@ -80,7 +80,7 @@ def has_words(text: str, name: str, label: set[str]) -> bool:
 
 
 def cases(history: History, text: str, several: bool) -> list[str]:
-    """Finds cases by name, or else by words of the name. Words may match more than one case only if `several` is set."""
+    """Finds cases by name, or else by words of the name. Words may match two or more cases only if `several` is set."""
     if found := family(history, text):
         return found
     found = [name for name, label in label_words(history).items() if text.strip() and has_words(text, name, label)]

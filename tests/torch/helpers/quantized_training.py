@@ -226,7 +226,7 @@ def the_hook_holds_the_bytes_that_it_states():
 
 
 def _tuned(spec, rounds_ns_per_byte, steps=40, dense_ns_per_byte=1e6):
-    """The real measurements are made, and then replaced. A dense byte takes 1 ms, and a compressed step half the time."""
+    """The real measurements are made and then replaced. A dense byte takes 1 ms, and a compressed step half as long."""
     advance, all_reduce = search.Search.advance, search.all_reduce_costs
     collective = compression_costs.collective_costs
 
