@@ -173,8 +173,8 @@ def test_the_pairs_of_the_config_cluster_run_with_a_tiny_model(machine):
         **{key: value for key, value in config.items() if key not in ("workloads", "iterations")},
     )
     assert machine.verified() == {
-        ("priority", "none"),
-        *product(set(config["strategies"]) - {"priority"}, ("none", "int8")),
+        *product(("priority", "deferred_gather", "megatron", "fsdp"), ("none",)),
+        *product(("wfbp", "single", "ddp", "tuned", "mg_wfbp", "mergecomp", "optimal", "robust"), ("none", "int8")),
         *((strategy, "topk") for strategy in ("ddp", "mg_wfbp", "omgs", "mergecomp")),
     }
     assert machine.result()["conclusion"] == []
