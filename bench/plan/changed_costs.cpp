@@ -44,6 +44,9 @@ std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
                                 : is_table(transfer_) || is_table(gather_);
   if (!measured) return std::nullopt;
   TimeModel fitted = *this;
+  // The papers' line is that of the network. Queueing is about as long as a layer, so as a latency
+  // it would make their rule merge nearly everything.
+  if (queueing_ > 0) fitted.add_queueing(-queueing_);
   // `argument` turns a bucket's uncompressed bytes into those that the cost is a function of.
   const auto fit = [&](CostModel& cost, const auto& argument) {
     if (const MeasuredCost* table = cost.measured()) {
@@ -78,6 +81,7 @@ void TimeModel::add_bucket_latency() {
 }
 
 void TimeModel::add_queueing(Nanoseconds time) {
+  queueing_ += time;
   for (std::optional<CostModel>& cost : costs_) {
     if (cost) cost = raised_cost(*cost, 1, time);
   }

@@ -123,8 +123,8 @@ class TimeModel {
     return wire_.spec().bits != 0 ? 2 : wire_.messages();
   }
   /// Returns a model whose transfer() follows fit_robust_line() instead of each measured table. The
-  /// line is fitted to the sizes that this model's buckets can have. Returns nothing if it follows
-  /// no such table.
+  /// line is fitted to the sizes that this model's buckets can have, without queueing. Returns
+  /// nothing if it follows no such table.
   [[nodiscard]] std::optional<TimeModel> with_fitted_transfers() const;
   /// Returns a model whose transfer() takes `factor` times as long. Each bucket also takes
   /// `bucket_ns` longer, both on the link and on the compute stream. Neither may be negative.
@@ -273,6 +273,7 @@ class TimeModel {
   Nanoseconds loss_per_byte_ = 0;  // of the uncompressed gradients
   Nanoseconds loss_per_sharded_byte_ = 0;
   Nanoseconds bucket_latency_ = 0;
+  Nanoseconds queueing_ = 0;  // The collectives' costs include it.
   Nanoseconds optimizer_ = 0;
   std::vector<Nanoseconds> repeated_;
   Nanoseconds forward_ = 0;
