@@ -432,6 +432,17 @@ std::vector<SimulatedWorkload> on_link(const std::vector<SimulatedWorkload>& wor
   return jobs;
 }
 
+void apply_config(const SimulateConfig& config, const GivenCosts& costs, SimulatedWorkload& loaded,
+                  Simulation& noted) {
+  apply(costs, loaded.profile);
+  if (config.grad_dtype)
+    change_dtype(loaded.profile, grad_dtypes().at(*config.grad_dtype), config, "grad_dtype");
+  apply_memory(config, loaded, noted);
+  apply_deepspeeds_dtype(config, loaded, noted);
+  if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
+  if (config.checkpointing) apply_checkpointing(loaded, noted);
+}
+
 }  // namespace
 
 Simulation load_simulation(const SimulateConfig& config, std::optional<Framework> framework) {
@@ -443,18 +454,9 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
   simulation.networks = load_networks(config);
   const Accelerators accelerators = choose_accelerators(config, simulation);
   std::vector<std::size_t> entries;  // of each workload
-  const auto describe = [&](SimulatedWorkload& loaded, Simulation& noted) {
-    apply(costs, loaded.profile);
-    if (config.grad_dtype)
-      change_dtype(loaded.profile, grad_dtypes().at(*config.grad_dtype), config, "grad_dtype");
-    apply_memory(config, loaded, noted);
-    apply_deepspeeds_dtype(config, loaded, noted);
-    if (config.accumulation) loaded.profile.accumulation = *config.accumulation;
-    if (config.checkpointing) apply_checkpointing(loaded, noted);
-  };
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
     for (SimulatedWorkload& loaded : load_one(config.workloads[i], config, accelerators)) {
-      describe(loaded, simulation);
+      apply_config(config, costs, loaded, simulation);
       loaded.given = given_inputs(config, config.workloads[i]);
       if (const auto ratio = config.workloads[i].comm_ratio) loaded.ratio = RatioFit{*ratio};
       if (loaded.ratio && config.measured != MeasuredSteps{})
@@ -463,7 +465,7 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
       if (loaded.other_arithmetic) {
         auto other = std::make_shared<SimulatedWorkload>(*loaded.other_arithmetic);
         Simulation unnoted;
-        describe(*other, unnoted);
+        apply_config(config, costs, *other, unnoted);
         other->given = loaded.given;
         loaded.other_arithmetic = other;
       }
