@@ -84,7 +84,9 @@ def test_blocks_of_one_step_give_what_consecutive_steps_give(run, repeat, slower
 @pytest.mark.parametrize("model", ["h100", "t4"])
 def test_a_slowed_link_ranks_as_a_slow_network_would(run, repeat, model):
     _, planned = run(2, model, "standard", *ONE_JOB)
-    slowed, network = (changes(repeat(model, planned, HOLLOW_AS_NETWORK=mode)) for mode in "01")
+    slowed = changes(repeat(model, planned))
+    # On a slow network, NCCL takes two channels.
+    network = changes(repeat(model, planned, HOLLOW_AS_NETWORK="1", NCCL_MAX_NCHANNELS="2"))
     # Its waits are often shorter than the layer behind which they queue.
     del slowed["wfbp"], network["wfbp"]
     assert slowed == pytest.approx(network, abs=0.01)
@@ -92,7 +94,10 @@ def test_a_slowed_link_ranks_as_a_slow_network_would(run, repeat, model):
 
 @pytest.mark.parametrize("slower", ["1", "1.5"], ids=["equal", "unequal"])
 def test_compute_that_nccl_slows_down_stands_beside_the_hidden_share(run, machine, slower):
-    output, result = run(2, "h100", "standard", *ONE_JOB, "--strategy", "ddp,single", HOLLOW_SLOWER=slower)
+    """A slowed link's two SMs hardly matter, so NCCL's own kernels last for the whole transfer here."""
+    output, result = run(
+        2, "h100", "standard", *ONE_JOB, "--strategy", "ddp,single", HOLLOW_SLOWER=slower, HOLLOW_AS_NETWORK="1"
+    )
     overlapped, alone = (row["compute_slowdown"] for row in result["verdict"]["rows"])
     assert overlapped > 0.02 and alone == pytest.approx(0, abs=0.005)
     assert output.count(" % (compute +") == 1 and "(compute\N{NO-BREAK SPACE}+" in machine.page()

@@ -224,12 +224,13 @@ def test_half_weights_arrive_from_uneven_shards(machine: Any, dtype: str, keys: 
     assert [(case["verified"], case["gathered_dtype"]) for case in machine.result()["cases"]] == [(True, dtype)] * 2
 
 
-def test_wrong_sums_are_found_although_only_weights_are_gathered(machine: Any) -> None:
+@pytest.mark.parametrize(("trouble", "said"), [("wrong_sums@1", "loses gradients"), ("wrong_gathers", "loses weights")])
+def test_each_half_is_verified_where_only_weights_are_gathered(machine: Any, trouble: str, said: str) -> None:
     machine.run(
         workloads=profile(machine, [1000, 2047, 3]),
         strategies=half_weights("bf16"),
         ranks=[2],
         status=3,
-        PTX_TROUBLE="wrong_sums@1",
+        PTX_TROUBLE=trouble,
     )
-    assert ["loses gradients" in case["reason"] for case in machine.result()["cases"]] == [True] * 2
+    assert [said in case["reason"] for case in machine.result()["cases"]] == [True] * 2

@@ -97,6 +97,7 @@ class Machine {
   void make_trouble(const std::string& trouble) {
     const std::map<std::string, Trouble::Kind> kinds{
         {"wrong_sums", Trouble::Kind::kWrongSums},
+        {"wrong_gathers", Trouble::Kind::kWrongGathers},
         {"failing_launches", Trouble::Kind::kFailingLaunches},
         {"hanging_launches", Trouble::Kind::kHangingLaunches},
         {"lost_peer", Trouble::Kind::kLostPeer},

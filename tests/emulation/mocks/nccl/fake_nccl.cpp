@@ -157,7 +157,9 @@ struct ncclComm {
 namespace {
 
 void spoil_results(const Requests& requests) {
-  if (has(Trouble::Kind::kWrongSums) && requests[0].function == Function::kAllReduce) {
+  const Function first = requests[0].function;
+  const bool sums = first == Function::kAllReduce || first == Function::kReduceScatter;
+  if (has(Trouble::Kind::kWrongSums) && sums) {
     requests[0].receive[type_of(requests[0].type).size - 1] ^= std::byte{0x40};
   }
   if (has(Trouble::Kind::kWrongGathers) && requests.back().function == Function::kAllGather) {

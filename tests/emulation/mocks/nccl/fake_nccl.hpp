@@ -26,7 +26,7 @@ class Trouble {
  public:
   enum class Kind {
     kLostPeer,         ///< ncclCommGetAsyncError() finds it
-    kWrongSums,        ///< an all-reduce has a wrong bit in its first element
+    kWrongSums,        ///< a sum has a wrong bit in its first element
     kWrongGathers,     ///< an all-gather delivers rank 0's part in place of rank 1's
     kStrictAlignment,  ///< collectives return an error where NCCL would move single elements
     kFailingLaunches,  ///< collectives return an error
