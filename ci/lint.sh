@@ -62,7 +62,7 @@ check_spelling() { listed ':!tests/golden' ':!*.svg' | xargs -0 codespell --igno
 check_shell() { listed '*.sh' '*.sbatch' .ci/run | xargs -0 shellcheck --format=gcc; }
 check_ruff() {
   listed '*.py' | new_python ruff check --quiet --output-format concise &&
-    listed '*.py' | new_python ruff format --quiet --diff
+    listed '*.py' | new_python ruff format --quiet --diff | sed -n 's/^+++ \(.*\)/\1:1: run ruff format on it/p'
 }
 check_headers() { configure && $python ci/check_cpp.py headers; }
 check_mypy() {

@@ -110,7 +110,9 @@ def repeat_first_night(mergewise, *options):
 
 def test_every_recipe_says_what_it_detects_and_has_a_test():
     for recipe in {*RECIPES.iterdir()} - {RECIPES / "README.md"}:
-        assert " Detects: " in recipe.read_text() and f'run("{recipe.name}"' in Path(__file__).read_text()
+        assert " Detects: " in recipe.read_text() and f'run("{recipe.name}"' in "".join(
+            Path(__file__).read_text().split()
+        )
         assert f"({recipe.name})" in (RECIPES / "README.md").read_text()
 
 
