@@ -4,7 +4,7 @@
 #   srun -K -N2 --cpus-per-task=2 mergewise run ci         the network between two hosts
 #   mergewise run ci --device cuda       the GPUs that are there
 name: ci
-description: Take it for a regression test of about a minute. Every run measures the same plans.
+description: A regression test of about a minute. Every run measures the same plans.
 
 # The profile has the layer times and the costs, so nothing is calibrated. The costs are those of 10 Gbit/s Ethernet.
 # The measured times are those of your network, so a large prediction error is no fault here.

@@ -6,7 +6,7 @@
 #   mergewise run cluster                                                   the GPUs of this host
 # docs/clusters.md has the whole path from login to report.
 name: cluster
-description: Take it to see what buckets and compression gain on your GPUs and your network, in 20 minutes.
+description: What buckets and compression gain on your GPUs and your network as it is, in 20 minutes.
 
 workloads:
   # For these jobs, the run chooses the batch at which sending the uncompressed gradients takes 1.5 backward passes. It skips

@@ -4,7 +4,7 @@
 # Four local processes train a simulated ResNet-50: the layer times model a V100, the emulated link is slower than
 # the real connection between the processes, and the gradients are really sent.
 name: quickstart
-description: Copy it to write your own config. Its comments explain the keys.
+description: A template for your own config. Its comments explain the keys.
 
 # The workload: a model from `mergewise list` with its batch size per rank, or {profile: FILE} with your own times.
 workloads:

@@ -5,7 +5,7 @@
 #   mergewise run standard --device cuda          all GPUs, over NCCL
 #   mergewise simulate standard --gpu a100 --nodes 4 --gpus-per-node 2 --network-gbps 25    predicts it for a cluster
 name: standard
-description: Take it to rank the merging strategies of the papers and frameworks, on any CPUs or GPUs.
+description: The published ranking of the strategies, with each model scaled to the same communication load.
 
 # At lower ratios, nearly every strategy hides everything, and they tie.
 workloads:

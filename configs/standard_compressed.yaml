@@ -3,7 +3,7 @@
 #   mergewise run standard_compressed                  two local ranks over an emulated link
 #   mergewise run standard_compressed --device cuda    all GPUs, over NCCL
 name: standard_compressed
-description: Take it to rank MG-WFBP, OMGS-SGD and MergeComp with top-k and DGC.
+description: The same ranking with top-k and DGC, for MG-WFBP, OMGS-SGD and MergeComp.
 
 workloads:
   - {model: resnet50, batch: 64, comm_ratio: [0.25, 1, 1.5]}

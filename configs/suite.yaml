@@ -5,7 +5,7 @@
 #   mergewise simulate suite             predicts three clusters
 # It has no budget, so that a slower machine cuts no case short. docs/running.md compares the configs.
 name: suite
-description: Measures or predicts every strategy on four models, also with int8 and top-k.
+description: Surveys every strategy, also with int8 and top-k. Unlike standard, it scales no model.
 
 workloads:
   - {model: resnet50, batch: 64}

@@ -140,7 +140,7 @@ void print_configs() {
   for (const ShippedConfig& config : shipped_configs())
     (config.is_main ? main : others).push_back({config.id, config.command, config.summary});
   fmt::print("{}\n{}\nTo change one, copy {}/ID.yaml\n",
-             format_table({"config", "command", "when to take it"}, main, 3),
+             format_table({"config", "command", "purpose"}, main, 3),
              format_table({"other config", "command", "description"}, others, 3),
              configs_directory().string());
 }

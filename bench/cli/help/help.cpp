@@ -202,6 +202,11 @@ std::string meant_flag(const CLI::App& command, const std::string& typed) {
   return first == last ? nearest(typed, names) : "";
 }
 
+constexpr const char* kWhichCommand =
+    "Use `run` to compare the strategies on this machine or cluster, `recommend` to measure which "
+    "DDP buckets suit one model there, and `simulate` to predict either for hardware that you only "
+    "describe.";
+
 // Returns the message about the first flag that the command does not have, or "".
 std::string unknown_flag(const CLI::App& command) {
   for (const std::string& word : command.remaining()) {
@@ -227,7 +232,8 @@ std::string help_text(const CLI::App& command) {
   if (command.get_parent() != nullptr) {
     return text + examples_section(command) + "\n" + exit_codes;
   }
-  return text + "\n" + exit_codes + manual_line() + "Start with: mergewise run demo\n";
+  return text + "\n" + paragraphs(kWhichCommand) + "\n" + exit_codes + manual_line() +
+         "Start with: mergewise run demo\n";
 }
 
 const CLI::App& chosen_command(const CLI::App& app) {
