@@ -148,8 +148,8 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     }
     if (timed && writer.saved()) add_to_result(result, advice, files);
   } catch (const BackendError&) {
-    fmt::print(options.format == "json" ? stderr : stdout, "{}\n{}", device_line(result),
-               run_tables(result.cases, result.verdict));
+    fmt::print(options.format == "json" ? stderr : stdout, "{}\n{}\n{}", device_line(result),
+               run_tables(result.cases, result.verdict), run_summary(result.cases, result.verdict));
     throw;
   }
   if (options.format == "json") {

@@ -93,8 +93,9 @@ std::string actual_ratio_text(const CaseRecord& record, const CaseRow& row) {
   return text;
 }
 
-std::string needs_remark(PlanNeeds needs) {
+std::string needs_remark(PlanNeeds needs, const CaseRecord& record, const CaseRow& row) {
   if (needs == PlanNeeds::kDdp) return "";
+  if (needs_defer_updates(needs, record, row)) return "needs defer_updates";
   return needs == PlanNeeds::kOtherRuntime ? "not for DDP" : "not for DDP, no clipping";
 }
 
@@ -137,17 +138,22 @@ std::string status_remark(const CaseRow& row) {
                                        : fmt::format("{}: {}", name_of(row.status), row.reason);
 }
 
-std::vector<std::string> plan_remarks(const CaseRow& row) {
+std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& row) {
   std::vector<std::string> remarks;
   if (row.needs > PlanNeeds::kDdp)
-    remarks.push_back(needs_remark(row.needs.value_or(PlanNeeds::kDdp)));
+    remarks.push_back(needs_remark(row.needs.value_or(PlanNeeds::kDdp), record, row));
   if (!row.tuned.empty()) remarks.push_back("tuned " + tuned_text(row));
   return remarks;
 }
 
+bool needs_defer_updates(PlanNeeds needs, const CaseRecord& record, const CaseRow& row) {
+  return needs == PlanNeeds::kOtherRuntime && record.strategy == kDeferredGatherStrategy &&
+         !row.replaces_built_in;
+}
+
 bool runs_with_defer_updates(const CaseRecord& record, const CaseRow& row) {
-  return record.strategy == kDeferredGatherStrategy && !row.replaces_built_in &&
-         row.status != CaseStatus::kSkipped && row.needs == PlanNeeds::kOtherRuntime;
+  return row.status != CaseStatus::kSkipped && row.needs &&
+         needs_defer_updates(*row.needs, record, row);
 }
 
 std::string needs_note(PlanNeeds needs, const std::string& strategies) {
@@ -174,31 +180,30 @@ std::string search_limit_note(const std::string& strategies) {
 }
 
 std::string plan_notes(std::span<const CaseRecord> cases, std::span<const CaseRow> rows) {
-  const auto strategies_with = [&](const auto& applies, bool only_compressed = false) {
+  const auto strategies_with = [&](const auto& applies) {
     std::set<std::string> strategies;
     for (std::size_t i = 0; i < cases.size(); ++i) {
-      if (applies(rows[i]) && (!only_compressed || cases[i].compressor != "none"))
-        strategies.insert(cases[i].strategy);
+      if (applies(cases[i], rows[i])) strategies.insert(cases[i].strategy);
     }
     return join(std::vector(strategies.begin(), strategies.end()));
   };
   std::string text;
   for (const PlanNeeds needs : {PlanNeeds::kOtherRuntime, PlanNeeds::kNoClipping}) {
     const std::string strategies =
-        strategies_with([&](const CaseRow& row) { return row.needs == needs; });
+        strategies_with([&](const CaseRecord& record, const CaseRow& row) {
+          return row.needs == needs && !needs_defer_updates(needs, record, row);
+        });
     if (!strategies.empty()) text += needs_note(needs, strategies);
   }
-  for (std::size_t i = 0; i < cases.size(); ++i) {
-    if (!runs_with_defer_updates(cases[i], rows[i])) continue;
-    text += kDeferUpdatesNote;
-    break;
-  }
-  const std::string deferring =
-      strategies_with([](const CaseRow& row) { return row.needs == PlanNeeds::kNoClipping; }, true);
+  if (!strategies_with(runs_with_defer_updates).empty()) text += kDeferUpdatesNote;
+  const std::string deferring = strategies_with([](const CaseRecord& record, const CaseRow& row) {
+    return row.needs == PlanNeeds::kNoClipping && record.compressor != "none";
+  });
   if (!deferring.empty()) text += no_runtime_note(deferring);
   const auto with_flag = [&](const char* flag) {
-    return strategies_with(
-        [&](const CaseRow& row) { return std::ranges::count(row.flags, flag) > 0; });
+    return strategies_with([&](const CaseRecord& /*record*/, const CaseRow& row) {
+      return std::ranges::count(row.flags, flag) > 0;
+    });
   };
   if (!with_flag(kZeroWaitsFlag).empty()) text += fmt::format("{}.\n", kZeroWaitsLeftOut);
   const std::string limited = with_flag(kSearchLimitFlag);

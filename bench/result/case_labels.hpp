@@ -39,8 +39,13 @@ namespace mergewise {
 /// nothing.
 [[nodiscard]] std::string actual_ratio_text(const CaseRecord& record, const CaseRow& row);
 
-/// Returns "", "not for DDP", or "not for DDP, no clipping".
-[[nodiscard]] std::string needs_remark(PlanNeeds needs);
+/// Returns "", "needs defer_updates", "not for DDP", or "not for DDP, no clipping". `needs` is the
+/// most that a strategy's plans need, and the other arguments are those of any of its cases.
+[[nodiscard]] std::string needs_remark(PlanNeeds needs, const CaseRecord& record,
+                                       const CaseRow& row);
+/// Returns whether mergewise.defer_updates provides these needs of the case's strategy.
+[[nodiscard]] bool needs_defer_updates(PlanNeeds needs, const CaseRecord& record,
+                                       const CaseRow& row);
 
 /// Both return a text such as "cap_bytes=4000000 unit=layer", or "". A slash separates the values
 /// that several launches chose.
@@ -60,14 +65,15 @@ namespace mergewise {
 [[nodiscard]] std::string status_remark(const CaseRow& row);
 
 /// Returns what a table says about the case's plan: what it needs beyond DDP, and what was tuned.
-[[nodiscard]] std::vector<std::string> plan_remarks(const CaseRow& row);
+[[nodiscard]] std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& row);
 
 /// Returns whether the case has a plan of the built-in `deferred_gather` that defers something.
 [[nodiscard]] bool runs_with_defer_updates(const CaseRecord& record, const CaseRow& row);
 
 /// A line for a table that has such a plan.
 inline constexpr const char* kDeferUpdatesNote =
-    "The experimental call mergewise.defer_updates runs deferred_gather under DDP.\n";
+    "DDP runs deferred_gather with the experimental mergewise.defer_updates, which can clip by the "
+    "global norm.\n";
 
 /// Returns a line that explains needs_remark() for these strategies, or "" for kDdp.
 [[nodiscard]] std::string needs_note(PlanNeeds needs, const std::string& strategies);

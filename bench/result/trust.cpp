@@ -69,7 +69,7 @@ std::string distrust_remedy(const TimedCases& timed) {
     changes.emplace_back("a larger --budget");
   }
   if (any_stopped_by(few, "max") || any_stopped_by(few, "target")) {
-    changes.emplace_back("iterations.max of 10 or more in the config");
+    changes.emplace_back("--samples 10 or more");
   }
   return fmt::format("run again on an idle machine{}{}",
                      changes.empty() ? "" : " with " + join_with_and(changes),

@@ -85,7 +85,7 @@ std::string slowdown_note(const Job& job, Scenarios scenarios, const Candidate& 
   const double without = saving(step_over(network, job, scenarios, advised),
                                 step_over(network, job, scenarios, baseline));
   if (gain - without < kMinDifference) return "";
-  return fmt::format("Without the assumed slowdown of compute, it {} {}.",
+  return fmt::format("If communication does not slow down compute, it {} {}.",
                      without < 0 ? "costs" : "saves", percent_text(std::abs(without)));
 }
 

@@ -74,7 +74,7 @@ std::string case_remarks(const CaseRecord& record, const CaseRow& row) {
   std::vector<std::string> remarks;
   if (exceeds_memory(record)) remarks.emplace_back("exceeds memory");
   if (!is_ranked(record)) remarks.emplace_back("not ranked");
-  std::ranges::move(plan_remarks(row), std::back_inserter(remarks));
+  std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
   if (std::ranges::count(record.flags, kSearchLimitFlag) > 0) remarks.emplace_back("search limit");
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (!record.not_used.empty()) remarks.push_back(record.not_used);

@@ -162,7 +162,7 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) 
         change_text(own.step_ns.value() / own.ranking.rows[0].step_ns - 1) + " over the fastest";
   std::vector<std::string> remarks = row.flags;
   if (!row.distrust.empty()) remarks.emplace_back("do not trust this time");
-  std::ranges::move(plan_remarks(row), std::back_inserter(remarks));
+  std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
   std::ranges::move(adaptation_remarks(row), std::back_inserter(remarks));
   if (!record.sweep.empty()) remarks.push_back("NCCL: " + record.sweep);
   if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));

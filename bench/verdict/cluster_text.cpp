@@ -164,13 +164,15 @@ std::string cluster_jobs_table(const ClusterRanking& ranking, std::span<const Ca
   return format_table({"model", "batch", "ratio", "step of DDP's default"}, rows);
 }
 
-std::string cluster_scores_table(const ClusterRanking& ranking) {
+std::string cluster_scores_table(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
+                                 const StrategyVerdict& verdict) {
   std::vector<std::vector<std::string>> rows;
   for (const ClusterEntry& entry : ranking.entries) {
     const auto cell = [&](double change) {
       return entry.place && entry.cases == ranking.baselines ? "baseline" : change_text(change);
     };
-    std::string remark = needs_remark(entry.needs);
+    const std::size_t first = entry.cases.front();
+    std::string remark = needs_remark(entry.needs, cases[first], verdict.rows[first]);
     if (entry.kind == ClusterEntry::Kind::kLossy) remark = "lossy";
     if (entry.kind == ClusterEntry::Kind::kNeedsMixedPrecision) remark = "needs mixed precision";
     rows.push_back({entry.label, entry.place ? std::to_string(*entry.place) : "-",
@@ -202,7 +204,8 @@ std::string cluster_tables(std::span<const CaseRecord> cases, const StrategyVerd
   for (const ClusterRanking& ranking : verdict.clusters) {
     text += "\n" + wrapped_line(ranking.title);
     if (!ranking.entries.empty())
-      text += cluster_jobs_table(ranking, cases) + "\n" + cluster_scores_table(ranking);
+      text +=
+          cluster_jobs_table(ranking, cases) + "\n" + cluster_scores_table(ranking, cases, verdict);
     for (const std::string& note : ranking.notes) text += wrapped_line(note);
     text += "\n";
     for (const std::string& sentence : ranking.conclusion) text += wrapped_line(sentence);

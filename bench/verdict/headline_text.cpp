@@ -15,10 +15,6 @@ namespace {
 
 constexpr std::size_t kMaxEnumerated = 5;
 
-std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
-  return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
-}
-
 std::string cause_phrase(const GainCause& cause) {
   const bool saves = cause.saved_ns > 0;
   const Nanoseconds size = std::abs(cause.saved_ns);
@@ -26,16 +22,6 @@ std::string cause_phrase(const GainCause& cause) {
   if (cause.kind == GainCause::Kind::kOverlap) return time + (saves ? "more" : "less") + " overlap";
   return time + (saves ? "less " : "more ") +
          (cause.kind == GainCause::Kind::kCommunication ? "communication" : "cost to compute");
-}
-
-std::string causes_sentence(const std::vector<GainCause>& causes) {
-  std::vector<std::string> gains;
-  std::vector<std::string> losses;
-  for (const GainCause& cause : causes)
-    (cause.saved_ns > 0 ? gains : losses).push_back(cause_phrase(cause));
-  if (gains.empty()) return "";
-  return fmt::format(" The gain comes from {}{}.", join_with_and(gains),
-                     losses.empty() ? "" : ", despite " + join_with_and(losses));
 }
 
 class HeadlineWriter {
@@ -69,6 +55,20 @@ class HeadlineWriter {
     return fmt::format(" in {} of {} jobs", headline_.jobs_led, headline_.jobs);
   }
 
+  // A strategy also leads the jobs in which it only ties.
+  [[nodiscard]] std::string lead() const {
+    if (headline_.rule != Headline::Rule::kJobsLed) return "is the fastest" + scope();
+    const auto wins = static_cast<std::size_t>(
+        std::ranges::count_if(verdict_.rankings, [&](const JobRanking& job) {
+          return job.compressor == headline_.compressor && job.standing == Standing::kWinner &&
+                 job.rows.front().label == row(first_).label;
+        }));
+    const std::size_t ties = headline_.jobs_led - wins;
+    if (wins == 0) return "shares first place" + scope();
+    return fmt::format("is the fastest in {} of {} jobs", wins, headline_.jobs) +
+           (ties > 0 ? fmt::format(", and shares first place in {}", ties) : "");
+  }
+
   [[nodiscard]] std::string against_baseline(const StepChange& change) const {
     const bool across = verdict_.jobs == 1 && row(first_).job_change;
     const auto& baseline = verdict_.ranking_of(first_).job_baseline;
@@ -86,7 +86,7 @@ class HeadlineWriter {
     const auto& change = headline_.change;
     return fmt::format(
         "the winner is undecided: {} has the lowest median{}{}, but every case needs at least {} "
-        "samples, so raise --budget or iterations.max.",
+        "samples, so raise --budget or --samples.",
         name(first_),
         headline_.rule == Headline::Rule::kJobsLed ? " on " + job_name(cases_, verdict_, first_)
                                                    : scope(),
@@ -100,12 +100,13 @@ class HeadlineWriter {
     // The change of DDP's default against itself without compression has its own sentence.
     const bool is_baseline = verdict_.ranking_of(first_).baseline == first_;
     const auto change = is_baseline ? std::nullopt : headline_.change;
-    const std::string causes = headline_.rule == Headline::Rule::kJob && !row(first_).job_change
-                                   ? causes_sentence(row(first_).causes)
-                                   : "";
+    std::string causes;
+    if (headline_.rule == Headline::Rule::kJob && !row(first_).job_change)
+      causes = causes_sentence(row(first_).causes);
+    if (!causes.empty()) causes.insert(0, " ");
     if (headline_.standing == Standing::kWinner) {
-      return fmt::format("{} is the fastest{}{}.{}", all, scope(),
-                         change ? ": " + against_baseline(*change) : "", causes);
+      return fmt::format("{} {}{}.{}", all, lead(), change ? ": " + against_baseline(*change) : "",
+                         causes);
     }
     const std::string tie =
         headline_.standing == Standing::kNoisy
@@ -179,6 +180,21 @@ class HeadlineWriter {
 };
 
 }  // namespace
+
+std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
+  return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
+}
+
+std::string causes_sentence(const std::vector<GainCause>& causes, const std::string& strategy) {
+  std::vector<std::string> gains;
+  std::vector<std::string> losses;
+  for (const GainCause& cause : causes)
+    (cause.saved_ns > 0 ? gains : losses).push_back(cause_phrase(cause));
+  if (gains.empty()) return "";
+  return fmt::format("The gain{} comes from {}{}.", strategy.empty() ? "" : " of " + strategy,
+                     join_with_and(gains),
+                     losses.empty() ? "" : ", despite " + join_with_and(losses));
+}
 
 std::string compressor_phrase(const std::string& compressor) {
   return compressor == "none" ? "Without compression" : "With " + compressor;

@@ -62,7 +62,7 @@ std::vector<TableLine> lines_of(std::span<const CaseRecord> cases, std::span<con
 std::vector<std::string> remarks_of(const TableLine& line) {
   const CaseRecord& record = line.record;
   std::vector<std::string> remarks = line.row.flags;
-  std::ranges::move(plan_remarks(line.row), std::back_inserter(remarks));
+  std::ranges::move(plan_remarks(record, line.row), std::back_inserter(remarks));
   add_remarks(remarks, record);
   if (const double sent = record.compression ? relative_sent_bytes(*record.compression) : 0;
       sent > 1) {

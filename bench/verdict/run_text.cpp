@@ -7,7 +7,7 @@
 #include "bench/result/case_labels.hpp"
 #include "bench/result/comparisons.hpp"
 #include "bench/result/trust.hpp"
-#include "bench/verdict/headline_text.hpp"
+#include "bench/verdict/closing_list.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/job_tables.hpp"
 #include "bench/verdict/summary_tables.hpp"
@@ -112,7 +112,7 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
       const CaseRow& row = verdict.rows[index];
       std::vector<std::string> remarks = row.flags;
       for (const std::string& flag : common) std::erase(remarks, flag);
-      std::ranges::move(plan_remarks(row), std::back_inserter(remarks));
+      std::ranges::move(plan_remarks(cases[index], row), std::back_inserter(remarks));
       if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));
       std::pair<std::string, std::string> cells{"-", "-"};
       if (const RankedCase* ranked = ranking.row_of(index))
@@ -163,21 +163,35 @@ std::vector<CaseRecord> most_doubtful(std::span<const std::span<const CaseRecord
   return cases;
 }
 
+// Explains those terms of the tables that a newcomer cannot guess.
+std::string terms_legend(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  if (verdict.headlines.empty()) return "";
+  std::string text;
+  const auto rated = std::ranges::find_if(
+      cases, [](const CaseRecord& record) { return record.comm_ratio.has_value(); });
+  if (rated != cases.end()) {
+    text += fmt::format(
+        "ratio: the time to send all {}gradients at once, divided by the time of the backward "
+        "pass.\n",
+        counted_compressor(rated->ratio_fit).empty() ? "uncompressed " : "compressed ");
+  }
+  if (std::ranges::any_of(verdict.rows, [](const CaseRow& row) { return row.hidden.has_value(); }))
+    text += "hidden: the share of the communication that overlaps with compute.\n";
+  if (verdict.launches == 1)
+    text += "cost of comm.: the step time minus the time of a step without communication.\n";
+  return as_line(fit_to_terminal(text));
+}
+
 }  // namespace
 
 std::string run_tables(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  const bool one_job = verdict.jobs == 1;
-  return fit_to_terminal((one_job ? doubts_on_times(cases, verdict) : "") +
-                         job_tables(cases, verdict) + (one_job ? finding_warnings(cases) : "") +
-                         doubts_on_plans(cases, verdict.rows));
+  return fit_to_terminal(job_tables(cases, verdict) + doubts_on_plans(cases, verdict.rows));
 }
 
 std::string run_summary(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  if (verdict.jobs == 1) return as_line(headlines_text(cases, verdict));
-  const std::string warnings =
-      fit_to_terminal(finding_warnings(cases) + doubts_on_times(cases, verdict));
-  return tables_of_several_jobs(cases, verdict) +
-         as_line(warnings + headlines_text(cases, verdict));
+  return (verdict.jobs == 1 ? "" : tables_of_several_jobs(cases, verdict)) +
+         terms_legend(cases, verdict) + closing_list(cases, verdict) +
+         as_line(fit_to_terminal(finding_warnings(cases) + doubts_on_times(cases, verdict)));
 }
 
 std::string pooled_summary(std::span<const std::span<const CaseRecord>> launches,
@@ -186,13 +200,15 @@ std::string pooled_summary(std::span<const std::span<const CaseRecord>> launches
   const std::span<const CaseRecord> cases = launches.front();
   std::vector<CaseRecord> all;
   for (const auto launch : launches) all.insert(all.end(), launch.begin(), launch.end());
+  const std::string warnings =
+      finding_warnings(all) +
+      as_line(distrust_text(most_doubtful(launches, verdict.rows), verdict));
   return wrapped_line(fmt::format("{} launches together. The intervals are those between them.",
                                   launches.size())) +
          (verdict.jobs == 1 ? pooled_job_table(cases, verdict)
                             : tables_of_several_jobs(cases, verdict) + slowed_links_line(verdict)) +
-         fit_to_terminal(finding_warnings(all) +
-                         as_line(distrust_text(most_doubtful(launches, verdict.rows), verdict))) +
-         headlines_text(cases, verdict) + "\n";
+         terms_legend(cases, verdict) + closing_list(cases, verdict) +
+         as_line(fit_to_terminal(warnings));
 }
 
 }  // namespace mergewise

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Formats what `run`, `recommend` and `rank` print about measured cases. Each warning stands once:
-// above the table of a single job, or just before the headline of several.
+// Formats what `run`, `recommend` and `rank` print about measured cases. Each warning stands once,
+// at the end, where it cannot scroll away.
 #pragma once
 
 #include "bench/result/result.hpp"
@@ -10,12 +10,12 @@
 
 namespace mergewise {
 
-/// Returns a table for each job, after the warnings if there is only one job.
+/// Returns a table for each job. Always print run_summary() too, which has the warnings.
 [[nodiscard]] std::string run_tables(std::span<const CaseRecord> cases,
                                      const StrategyVerdict& verdict);
 
-/// Returns the headlines. For several jobs, they follow the table of strategies by jobs, the scores
-/// and the warnings. The text ends with an empty line unless it is "".
+/// Returns the closing list and the warnings. For several jobs, they follow the table of strategies
+/// by jobs and the scores. The text ends with an empty line unless it is "".
 [[nodiscard]] std::string run_summary(std::span<const CaseRecord> cases,
                                       const StrategyVerdict& verdict);
 

@@ -273,8 +273,10 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
     if (hides) row.push_back(hidden_text(strategy.hidden, strategy.compute_slowdown));
     if (compresses)
       row.push_back(strategy.compression_ns ? human_time(*strategy.compression_ns) : "-");
-    std::vector<std::string> remarks{needs_remark(strategy.needs)};
-    if (!verdict.rows[strategy.cases.front()].tuned.empty()) remarks.emplace_back("tuned");
+    const std::size_t first = strategy.cases.front();
+    std::vector<std::string> remarks{
+        needs_remark(strategy.needs, cases[first], verdict.rows[first])};
+    if (!verdict.rows[first].tuned.empty()) remarks.emplace_back("tuned");
     std::erase(remarks, "");
     row.push_back(join(remarks));
   }

@@ -128,11 +128,11 @@ void print_plan(const PlanArguments& arguments, const Options& given, const Plan
   } else {
     std::string text =
         (planned.plan.sharding ? unit_table(planned.plan, model) : bucket_table(planned, model)) +
-        "\n" + needs_note(needs_of(planned.plan), planned.plan.strategy) +
+        "\n" +
         (planned.plan.strategy == kDeferredGatherStrategy &&
                  std::ranges::any_of(planned.plan.groups, is_norm)
              ? kDeferUpdatesNote
-             : "") +
+             : needs_note(needs_of(planned.plan), planned.plan.strategy)) +
         (updates_by_bucket(planned.plan) && !model.wire().dense()
              ? no_runtime_note(planned.plan.strategy)
              : "") +

@@ -12,11 +12,12 @@ namespace mergewise {
 
 std::string result_text(const Result& result, const std::string& advice, const std::string& costs) {
   const std::string summary = run_summary(result.cases, result.verdict);
-  const std::string details = advice + fit_to_terminal(placement_summary(result.cases) + costs);
+  std::string details = fit_to_terminal(placement_summary(result.cases) + costs);
+  if (!details.empty()) details += "\n";
   // The many tables of several jobs scroll away, so their summary comes last.
-  return fmt::format("{}\n{}\n{}", fit_to_terminal(device_line(result)),
-                     run_tables(result.cases, result.verdict),
-                     result.verdict.jobs == 1 ? summary + details : details + "\n" + summary);
+  return fmt::format("{}\n{}\n{}{}", fit_to_terminal(device_line(result)),
+                     run_tables(result.cases, result.verdict), details,
+                     result.verdict.jobs == 1 ? summary + advice : advice + summary);
 }
 
 }  // namespace mergewise

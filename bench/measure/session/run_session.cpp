@@ -102,7 +102,7 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
   if (writer) {
     const Result result = writer->snapshot();
     table = device_line(result) + "\n" + run_tables(result.cases, result.verdict);
-    if (result.verdict.jobs > 1) table += "\n" + run_summary(result.cases, result.verdict);
+    table += "\n" + run_summary(result.cases, result.verdict);
     table += writer->files_text();
   }
   shutdown.keep_table(control.broadcast(table),

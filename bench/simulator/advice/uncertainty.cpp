@@ -29,7 +29,7 @@ bool lacks_samples(const CaseRecord& record) {
 std::string way_to_more_samples(const CaseRecord& record) {
   if (record.stopped == "budget") return "run again with a larger `--budget`";
   if (record.status == CaseStatus::kPartial) return "let the run finish";
-  return lacks_samples(record) ? "set `iterations.max` to 10 or more in the config"
+  return lacks_samples(record) ? "run again with `--samples 10` or more"
                                : "measure more steps on an idle machine";
 }
 

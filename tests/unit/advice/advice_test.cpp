@@ -267,7 +267,7 @@ TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
   rival.summary->count = 4;
   EXPECT_EQ(advice().headline,
             "Undecided: `mg_wfbp` was 40.0 % faster, but 4 samples are too few.");
-  EXPECT_THAT(advice().action, HasSubstr("iterations.max"));
+  EXPECT_THAT(advice().action, HasSubstr("--samples"));
   EXPECT_FALSE(advice().choice.advised);
   rival.stopped = "budget";
   EXPECT_THAT(advice().action, HasSubstr("--budget"));

@@ -2,6 +2,7 @@
 #include "bench/result/memory_flags.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/verdict/conclusion_json.hpp"
+#include "bench/verdict/headline_text.hpp"
 #include "tests/support/ranking_text.hpp"
 #include "tests/unit/verdict/timed_cases.hpp"
 
@@ -20,26 +21,30 @@ using ::testing::Not;
 
 using RunConclusion = TimedCasesTest;
 
+std::string sentences_of(const std::vector<CaseRecord>& cases) {
+  return headlines_text(cases, decide_verdict(cases));
+}
+
 TEST_F(RunConclusion, NamesTheWinnerAndSplitsItsGain) {
   add("ddp", 1, 100, 80, 50);
   add("mg_wfbp", 2, 104, 70, 16);
   add("wfbp", 3, 100, 130, 30);
-  EXPECT_EQ(summary_of_run(cases),
+  EXPECT_EQ(sentences_of(cases),
             "Without compression, `mg_wfbp` is the fastest: -20.0 % against DDP's default (-20.0 "
             "to -20.0 %). The gain comes from 24.0 ms more overlap and 10.0 ms less communication, "
-            "despite 4.0 ms more cost to compute.\n\n");
+            "despite 4.0 ms more cost to compute.\n");
 }
 
 TEST_F(RunConclusion, NamesNoCauseBelowATenthOfTheGain) {
   add("ddp", 1, 100, 80, 50);
   add("mg_wfbp", 2, 100.5, 82, 19.5);
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("The gain comes from 32.5 ms more overlap.\n"));
+  EXPECT_THAT(sentences_of(cases), HasSubstr("The gain comes from 32.5 ms more overlap.\n"));
 }
 
 TEST_F(RunConclusion, NamesNoCauseThatTheTimelinesDoNotEstablish) {
   add("ddp", 1, 100, 80, 70).summary = summarize(std::vector(10, 150e6), 2, 1);
   add("omgs", 2, 100, 70, 20);
-  EXPECT_THAT(summary_of_run(cases), AllOf(HasSubstr("-20.0 %"), Not(HasSubstr("comes from"))));
+  EXPECT_THAT(sentences_of(cases), AllOf(HasSubstr("-20.0 %"), Not(HasSubstr("comes from"))));
   EXPECT_EQ(
       conclusion_json(cases, decide_verdict(cases))[0]["jobs"][0]["over_ddp"]["uncertainty_ns"],
       20e6);
@@ -49,7 +54,7 @@ TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
   add("mg_wfbp", 2, 100, 70, 20);
   add("omgs", 2, 100, 70, 25);
   add("ddp", 1, 100, 80, 50);
-  EXPECT_THAT(summary_of_run(cases),
+  EXPECT_THAT(sentences_of(cases),
               HasSubstr("a tie between `mg_wfbp` and `omgs`. `mg_wfbp` is at -20.0 % against"));
   const std::vector<RankedCase> rows = decide_verdict(cases).rankings.at(0).rows;
   EXPECT_THAT((std::vector{rows[0].place, rows[1].place, rows[2].place}), ElementsAre(1, 1, 3));
@@ -59,23 +64,23 @@ TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
 TEST_F(RunConclusion, NamesTheFastestThatDdpCanFollowToo) {
   add("ddp", 1, 200);
   add("priority", 2, 150).needs = PlanNeeds::kOtherRuntime;
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("No other buckets for DDP were compared"));
+  EXPECT_THAT(sentences_of(cases), HasSubstr("No other buckets for DDP were compared"));
   add("single", 4, 260);
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("None of the compared buckets measurably beats"));
+  EXPECT_THAT(sentences_of(cases), HasSubstr("None of the compared buckets measurably beats"));
   add("robust", 3, 180);
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("DDP cannot follow `priority`. The fastest that DDP "
-                                               "can follow is `robust`, at -10.0 %."));
+  EXPECT_THAT(sentences_of(cases), HasSubstr("DDP cannot follow `priority`. The fastest that DDP "
+                                             "can follow is `robust`, at -10.0 %."));
 }
 
 TEST_F(RunConclusion, NamesTheFastestThatCanClipAfterAWinnerThatCannot) {
   add("ddp", 1, 200);
   add("priority", 2, 150).needs = PlanNeeds::kNoClipping;
   add("robust", 3, 180);
-  EXPECT_THAT(summary_of_run(cases),
+  EXPECT_THAT(sentences_of(cases),
               HasSubstr("DDP cannot follow `priority`, which also rules out clipping. The fastest "
                         "that DDP can follow is `robust`"));
   add("megatron", 4, 160).needs = PlanNeeds::kOtherRuntime;
-  EXPECT_THAT(summary_of_run(cases),
+  EXPECT_THAT(sentences_of(cases),
               HasSubstr("rules out clipping. The fastest that can clip is `megatron`, at -20.0 %. "
                         "The fastest that DDP can follow is `robust`, at -10.0 %."));
 }
@@ -84,11 +89,11 @@ TEST_F(RunConclusion, FewSamplesOrAMissingCaseDecideNothing) {
   add("ddp", 1, 100, 80, 50);
   samples = 4;
   add("omgs", 2, 100, 70, 20);
-  EXPECT_THAT(summary_of_run(cases),
+  EXPECT_THAT(sentences_of(cases),
               HasSubstr("undecided: `omgs` has the lowest median, at -20.0 % against"));
   cases[1].summary.reset();
   cases[1].status = CaseStatus::kPartial;
-  EXPECT_THAT(summary_of_run(cases), HasSubstr("undecided"));
+  EXPECT_THAT(sentences_of(cases), HasSubstr("undecided"));
 }
 
 TEST_F(RunConclusion, OneJobHasOneBaselineForAllCompressors) {
@@ -99,7 +104,7 @@ TEST_F(RunConclusion, OneJobHasOneBaselineForAllCompressors) {
   compressor = "int8";
   add("ddp", 1, 100);
   EXPECT_THAT(ranking(cases), ContainsRegex("omgs +topk[^\n]* -40.0 %"));
-  EXPECT_THAT(summary_of_run(cases),
+  EXPECT_THAT(sentences_of(cases),
               AllOf(HasSubstr("`omgs` is the fastest: -40.0 % against DDP's default without"),
                     HasSubstr("from 200.0 to 100.0 ms (-50.0 %)"), Not(HasSubstr("-25.0")),
                     Not(HasSubstr("With int8")), Not(HasSubstr("Without compression"))));
@@ -115,12 +120,23 @@ TEST_F(RunConclusion, HasATableForEachCompressorAndStatesItsGainApart) {
     add("ddp", 1, 150, 10, 0);
     add("mergecomp", 2, 150 - exposed / 10, 10, 0);
   }
-  const std::string text = summary_of_run(cases);
-  EXPECT_THAT(text, ContainsRegex(" +resnet +bert\nddp +\\*120 +\\*400\nmergecomp +\\*\\+0.0"));
+  const std::string text = sentences_of(cases);
+  EXPECT_THAT(summary_of_run(cases),
+              ContainsRegex(" +resnet +bert\nddp +\\*120 +\\*400\nmergecomp +\\*\\+0.0"));
   EXPECT_THAT(text, HasSubstr("a tie between DDP's default and `mergecomp` over 2 jobs.\n"));
   EXPECT_THAT(text, HasSubstr("With topk, `mergecomp` is the fastest over 2 jobs: -11.2 %"));
   EXPECT_THAT(text, HasSubstr("from 400.0 to 150.0 ms on bert and from 120.0 to 150.0 ms on res"));
   EXPECT_THAT(ranking(cases), ContainsRegex("mergecomp +topk[^\n]* -20.0 %"));
+}
+
+TEST_F(RunConclusion, ATieIsNotCountedAsAJobWon) {
+  for (const char* name : {"a", "b", "c"}) {
+    model = name;
+    add("optimal", 2, 80);
+    add("robust", 3, model == "a" ? 100 : 80);
+  }
+  EXPECT_THAT(summary_of_run(cases),
+              HasSubstr("`optimal` is the fastest in 1 of 3 jobs, and shares first place in 2."));
 }
 
 TEST_F(RunConclusion, LeavesOutTimesThatRankNothing) {
@@ -128,7 +144,7 @@ TEST_F(RunConclusion, LeavesOutTimesThatRankNothing) {
   EXPECT_THAT(decide_verdict(cases).headlines, IsEmpty());
   add("ddp", 1, 100, 80, 50);
   EXPECT_EQ(decide_verdict(cases).headlines.at(0).standing, Standing::kAlone);
-  EXPECT_EQ(summary_of_run(cases), "");
+  EXPECT_EQ(sentences_of(cases), "");
 }
 
 TEST_F(RunConclusion, TheBaselineIsTheCaseWithItsPlanIfItWasSkipped) {

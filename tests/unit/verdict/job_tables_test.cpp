@@ -10,7 +10,6 @@ namespace {
 using ::testing::ContainsRegex;
 using ::testing::HasSubstr;
 using ::testing::Not;
-using ::testing::StartsWith;
 
 CaseRecord ranked_case(std::size_t samples, std::int64_t cap = 1) {
   CaseRecord record;
@@ -75,31 +74,32 @@ CaseRecord flagged_case(std::size_t samples, const char* stopped, std::vector<st
   return record;
 }
 
-TEST(Ranking, SaysAboveTheTableWhatDisturbedARunAndWhatToDo) {
+TEST(Ranking, SaysAtTheEndWhatDisturbedARunAndWhatToDo) {
   EXPECT_THAT(
-      ranking({flagged_case(2, "budget", {"few_samples", "machine_bound", "unstable"}),
-               flagged_case(4, "budget", {"few_samples"}), flagged_case(10, "target", {})}),
-      StartsWith("Do not trust the times of `ddp cap_bytes=1` and `ddp cap_bytes=1`: 2 of 3 cases "
-                 "got only 2 to 4 samples, "
-                 "1 measured this "
-                 "machine instead of the emulated link and 1 did not settle during warm-up, so run "
-                 "again on an idle machine with a larger --budget, or emulate a slower link.\n"
-                 "tiny"));
+      summary_of_run({flagged_case(2, "budget", {"few_samples", "machine_bound", "unstable"}),
+                      flagged_case(4, "budget", {"few_samples"}), flagged_case(10, "target", {})}),
+      testing::EndsWith(
+          "Do not trust the times of `ddp cap_bytes=1` and `ddp cap_bytes=1`: 2 of 3 cases "
+          "got only 2 to 4 samples, "
+          "1 measured this "
+          "machine instead of the emulated link and 1 did not settle during warm-up, so run "
+          "again on an idle machine with a larger --budget, or emulate a slower link.\n"
+          "\n"));
 }
 
 TEST(Ranking, AdvisesOnlyWhatHelpsAgainstTheDisturbance) {
-  EXPECT_THAT(ranking({flagged_case(1, "max", {"few_samples"})}),
-              HasSubstr("got only 1 sample, so run again on an idle machine with iterations.max of "
-                        "10 or more in the config.\n"));
-  EXPECT_THAT(ranking({flagged_case(50, "max", {"unstable"})}),
+  EXPECT_THAT(summary_of_run({flagged_case(1, "max", {"few_samples"})}),
+              HasSubstr("got only 1 sample, so run again on an idle machine with --samples "
+                        "10 or more.\n"));
+  EXPECT_THAT(summary_of_run({flagged_case(50, "max", {"unstable"})}),
               HasSubstr("during warm-up, so run again on an idle machine.\n"));
-  EXPECT_THAT(ranking({flagged_case(20, "budget", {"machine_bound"})}),
+  EXPECT_THAT(summary_of_run({flagged_case(20, "budget", {"machine_bound"})}),
               HasSubstr("so run again on an idle machine, or emulate a slower link.\n"));
 }
 
-TEST(Ranking, HasNoSuchSentenceAboveAHealthyTable) {
+TEST(Ranking, HasNoSuchSentenceAfterAHealthyTable) {
   const CaseRecord healthy = flagged_case(10, "target", {"link_emulated", "oversubscribed"});
-  EXPECT_THAT(ranking({healthy}), StartsWith("tiny"));
+  EXPECT_THAT(summary_of_run({healthy}), Not(HasSubstr("Do not trust")));
   CaseRecord other = flagged_case(2, "budget", {"few_samples"});
   other.workload = "other";
   EXPECT_THAT(ranking({healthy, other}), Not(HasSubstr("Do not trust")));
@@ -108,10 +108,11 @@ TEST(Ranking, HasNoSuchSentenceAboveAHealthyTable) {
 }
 
 TEST(Ranking, DoubtsNoTimesThatItDoesNotShow) {
-  EXPECT_THAT(ranking({flagged_case(2, "max", {"pretended", "few_samples"})}), StartsWith("tiny"));
+  EXPECT_THAT(summary_of_run({flagged_case(2, "max", {"pretended", "few_samples"})}),
+              Not(HasSubstr("Do not trust")));
   CaseRecord unmeasured = flagged_case(2, "", {"unstable"});
   unmeasured.summary.reset();
-  EXPECT_THAT(ranking({unmeasured}), StartsWith("tiny"));
+  EXPECT_THAT(summary_of_run({unmeasured}), Not(HasSubstr("Do not trust")));
 }
 
 }  // namespace

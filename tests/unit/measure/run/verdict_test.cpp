@@ -69,7 +69,8 @@ TEST(Verdicts, DistrustIsStoredForEachCaseAndForTheRun) {
   EXPECT_EQ(document["cases"][0]["trust"]["level"], "trusted");
   EXPECT_EQ(document["cases"][1]["trust"]["causes"], nlohmann::json({"machine_bound"}));
   EXPECT_EQ(document["trust"]["level"], "distrusted");
-  EXPECT_THAT(ranking(cases), testing::StartsWith(document["trust"]["text"].get<std::string>()));
+  EXPECT_THAT(summary_of_run(cases),
+              testing::HasSubstr(document["trust"]["text"].get<std::string>()));
   EXPECT_THAT(advice_with(cases).action,
               testing::HasSubstr("default: no other buckets are measurably faster."));
 }
@@ -79,7 +80,7 @@ TEST(Verdicts, LowPowerIsTheFirstLine) {
   const std::string said = document_with(cases)["low_power"];
   EXPECT_THAT(said, testing::StartsWith("Too noisy to rank 1 of 1 pair of plans: the time of "
                                         "optimal against ddp may be anything from -1"));
-  EXPECT_THAT(ranking(cases), testing::StartsWith(said + "\ntiny"));
+  EXPECT_THAT(summary_of_run(cases), testing::EndsWith(said + "\n\n"));
   EXPECT_THAT(advice_with(cases).headline, testing::HasSubstr("noise could hide a gain"));
 }
 
