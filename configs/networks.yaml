@@ -3,7 +3,7 @@
 # embedding (bert_base). The emulated link is the same as in quickstart.yaml, which explains the keys.
 #   mergewise run networks
 name: networks
-description: Measures three models with small, huge and equal tensors.
+description: Measures a model with many small tensors, one with a few huge ones, and one with equal ones.
 
 # Batch sizes per rank that a V100 with 16 GB trains in fp32.
 workloads:

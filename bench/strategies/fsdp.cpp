@@ -51,10 +51,11 @@ std::vector<OptionSpec> fsdp2_options() {
   return {
       word_option(kReshardAfterBackward,
                   "false: parameters stay gathered until the next micro-batch", {"true", "false"}),
-      word_option(
-          kGradientSync,
-          "last: only the last micro-batch reduces; all_reduce_last: the others reduce-scatter too",
-          {"always", "all_reduce_last", "last"}),
+      word_option(kGradientSync,
+                  "with gradient accumulation; last: only the last micro-batch reduces gradients; "
+                  "all_reduce_last: every micro-batch reduce-scatters, but only the last "
+                  "all-reduces between replicas",
+                  {"always", "all_reduce_last", "last"}),
       {.name = kShardRanks,
        .kind = OptionKind::kInteger,
        .summary = "the ranks that shard one replica; fewer than all means HSDP",

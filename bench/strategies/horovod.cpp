@@ -151,9 +151,9 @@ std::vector<OptionSpec> Horovod::do_options() const {
            .choices = {kTuned}},
           {.name = kHorovodCompletion,
            .kind = OptionKind::kWord,
-           .summary = "what a cycle lasts for: sync, until its collectives have ended (CPU "
-                      "operations); async, until they are enqueued (NCCL), which is the "
-                      "default on described GPUs and with `device: cuda`",
+           .summary = "when a cycle ends: sync, when its collectives have finished (CPUs); async, "
+                      "when they are enqueued (NCCL); async is the default with `device: cuda` and "
+                      "when GPUs are simulated",
            .default_value = std::string("sync"),
            .choices = {"sync", "async"}}};
 }
