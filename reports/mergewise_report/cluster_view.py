@@ -24,7 +24,7 @@ def cluster_tables(result: Result) -> list[ClusterTable]:
         ClusterTable(
             ranking,
             [_job(result.cases[index]) for index in ranking.baselines],
-            [_line(entry, ranking) for entry in ranking.rows],
+            [_line(entry, ranking, result.cases[entry.cases[0]]) for entry in ranking.rows],
         )
         for ranking in result.verdict.clusters
     ]
@@ -36,13 +36,13 @@ def _job(case: Case) -> tuple[str, str]:
     return job.name, f"batch {job.batch}{ratio}"
 
 
-def _line(entry: ClusterEntry, ranking: ClusterRanking) -> Line:
+def _line(entry: ClusterEntry, ranking: ClusterRanking, example: Case) -> Line:
     is_shared = sum(other.place == entry.place for other in ranking.rows) > 1
     is_baseline = entry.place is not None and entry.cases == ranking.baselines
     return Line(
         name=DEFAULT_NAME if is_baseline else entry.label,
         place="" if entry.place is None else f"{'=' * is_shared}{entry.place}",
-        tag=_REMARKS.get(entry.kind, entry.needs.remark),
+        tag=_REMARKS.get(entry.kind, example.needs_remark(entry.needs)),
         scores=_cells(entry.score, leads=entry.place == 1),
         cells=[cell for change in entry.changes for cell in _cells(change, leads=False)],
     )

@@ -151,8 +151,13 @@ def _standing(result: Result, headline: Headline) -> str:
             else f"{first} is ahead, on too few samples to call it fastest"
         )
     if headline.by == "jobs_led":
+        wins = sum(
+            job.compressor == headline.compressor and job.outcome == "winner" and job.rows[0].label == row.label
+            for job in result.verdict.rankings
+        )
+        leads = "leads" if wins == headline.jobs_led else "leads or ties"
         return (
-            f"{listed(names, 4, ' and ')} {'each lead' if others else 'leads'} in {headline.jobs_led} of "
+            f"{listed(names, 4, ' and ')} {'each lead or tie' if others else leads} in {headline.jobs_led} of "
             f"{plural(headline.jobs, 'job')}{', but the times are noisy' * (headline.outcome == 'inconclusive')}"
         )
     if headline.outcome == "inconclusive":

@@ -25,6 +25,7 @@ class Cell:
     leads: bool = False
     is_unsure: bool = False
     tip: str = ""
+    remark: str = ""
 
 
 @dataclass(frozen=True)
@@ -86,11 +87,12 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
     for label in {**overall, **examples}:
         place = overall[label].place if label in overall else None
         needs = max((row.entry.needs for rows in by_label if (row := rows.get(label)) and row.entry), default=Needs.DDP)
+        example = examples[label].case
         lines.append(
             Line(
                 examples[label].name,
                 "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
-                ", ".join(filter(None, ("tuned" * bool(examples[label].case.row.tuned), needs.remark))),
+                ", ".join(filter(None, ("tuned" * bool(example.row.tuned), example.needs_remark(needs)))),
                 [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
                 [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)],
             )
@@ -129,7 +131,8 @@ def _heading(score: Score) -> str:
 def _figure(row: ScoredStrategy | None, name: str) -> Cell:
     if row and name == "hidden" and row.hidden is not None:
         return Cell(
-            f"{100 * row.hidden:.0f}{NBSP}%{slowdown_remark(row.compute_slowdown)}",
+            f"{100 * row.hidden:.0f}{NBSP}%",
+            remark=slowdown_remark(row.compute_slowdown),
             tip="the mean share of the communication that compute hides",
         )
     if row and name == "compression" and row.compression_ns is not None:

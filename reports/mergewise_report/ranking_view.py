@@ -148,7 +148,7 @@ def _tags(row: Row, section: Section) -> list[str]:
     case = row.case
     tags = {
         {"failed": "failed", "skipped": "skipped", "partial": "stopped early"}.get(case.status, ""): True,
-        case.row.needs.remark if case.row.needs else "": True,
+        case.needs_remark(case.row.needs) if case.row.needs else "": True,
         f"tuned {case.row.tuned_text}": bool(case.row.tuned),
         f"same plan as {row.same_plan_as}": bool(row.same_plan_as),
         "the plan of DDP's default": case.index == section.ranking.baseline and not case.is_default,

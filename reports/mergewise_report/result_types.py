@@ -197,8 +197,14 @@ class Case:
     @property
     def runs_with_defer_updates(self) -> bool:
         """Whether it has a plan of the built-in `deferred_gather` that defers something."""
-        row = self.row
-        return self.strategy == "deferred_gather" and not row.replaces_built_in and row.needs == Needs.OTHER_RUNTIME
+        return self._defer_updates_provides(self.row.needs)
+
+    def needs_remark(self, needs: Needs) -> str:
+        """Returns the tag of the case's strategy in a table. `needs` is the most that its plans there need."""
+        return "needs defer_updates" if self._defer_updates_provides(needs) else needs.remark
+
+    def _defer_updates_provides(self, needs: Needs | None) -> bool:
+        return self.strategy == "deferred_gather" and not self.row.replaces_built_in and needs == Needs.OTHER_RUNTIME
 
     @property
     def fits(self) -> bool:

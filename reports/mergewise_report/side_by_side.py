@@ -186,6 +186,12 @@ def _score(result: Result, jobs: list[_Job], label: str) -> tuple[float, Cell]:
 def _group(results: Sequence[Result], compressor: str, shared: list[list[_Job]]) -> Group:
     rows = [pair for jobs in shared for job in jobs for pair in job.rows.items()]
     needs = {label: row.needs for label, row in sorted(rows, key=lambda pair: pair[1].needs)}  # The greatest one stays.
+    tags = {
+        label: result.cases[row.case].needs_remark(needs[label])
+        for result, jobs in zip(results, shared, strict=True)
+        for job in jobs
+        for label, row in job.rows.items()
+    }
     baselines = {label: DEFAULT_NAME for label, row in rows if row.change is None}
     scores = {
         label: [_score(result, jobs, label) for result, jobs in zip(results, shared, strict=True)] for label in needs
@@ -193,7 +199,7 @@ def _group(results: Sequence[Result], compressor: str, shared: list[list[_Job]])
     return Group(
         words.scope(compressor),
         [
-            (baselines.get(label, label), needs[label].remark, [cell for _, cell in scores[label]])
+            (baselines.get(label, label), tags[label], [cell for _, cell in scores[label]])
             for label in sorted(scores, key=lambda label: [value for value, _ in scores[label]])
         ],
     )

@@ -169,6 +169,20 @@ def test_so_has_a_run_of_the_size_of_standard_without_scrolling_sideways(browser
         11, 17, True]
 
 
+def test_the_table_of_standard_with_real_layers_fits_1200_pixels(browser, tmp_path):
+    program = os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")
+    subprocess.run([program, "simulate", "standard", "--no-report", "-o", tmp_path], check=True, timeout=600)
+    document = json.loads((tmp_path / "result.json").read_text())
+    for row in document["verdict"]["scores"][0]["rows"]:
+        row["compute_slowdown"] = 0.125  # Only real layers have one.
+    (tmp_path / "result.json").write_text(json.dumps(document))
+    subprocess.run([sys.executable, "-m", "mergewise_report", tmp_path], cwd=ROOT / "reports", check=True)
+    browser.open(tmp_path / "report.html", 1200)
+    text, width, room = browser.evaluate(
+        "(table => [table.innerText, table.offsetWidth, table.parentNode.clientWidth])(document.querySelector('.matrix'))")
+    assert "(compute" in text and width <= room
+
+
 def test_a_row_for_every_compressor_leaves_the_timeline_on_the_first_screen(browser, pages, tmp_path):
     document = json.loads(pages["small"].with_suffix(".json").read_text())
     document = advised(document | {"cases": document["cases"][:10]})

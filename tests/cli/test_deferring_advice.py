@@ -130,11 +130,11 @@ def write_model(scale=1):
 
 @pytest.mark.slow
 def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
-    job = write_model() + " --samples 10"
+    job = write_model(2) + " --samples 10"
     text, setting = ask(program, f"{job} --strategy ddp,deferred_gather", "run")
     assert not offers(setting)["predicted"] and not setting["code"]
-    assert "DDP follows `deferred_gather` only with `defer_updates`" in text
-    assert "No other buckets for DDP were compared" in text
+    assert "is the fastest; needs the experimental defer_updates" in text and "ot for DDP" not in text
+    assert "was compared with no other buckets that DDP can run" in text
     assert (
         plan_named_in(text).items()
         <= json.loads(printed(program, "plan out/result.json --strategy deferred_gather --format json")).items()
