@@ -57,7 +57,6 @@ def installation(directory: Path, program: Path, torch_python: str) -> dict[str,
         "mergewise": [str(program.absolute())],
         "mergewise-report": [sys.executable, "-m", "mergewise_report"],
         "mergewise-export": [torch_python, "-m", "mergewise_export"],
-        "torchrun": [torch_python, "-m", "torch.distributed.run"],
     }
     (directory / "bin").mkdir(exist_ok=True)
     for name, words in commands.items():

@@ -16,14 +16,14 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 import tutorial_page  # noqa: E402
 
 PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise"))
-SHORTER_PAGE = {"--link 500,4\n": "--link 500,4 --samples 1\n", "(8, 3, 64, 64)": "(2, 3, 32, 32)", "(8,)": "(2,)"}
+SHORTER_PAGE = {"--link 500,4\n": "--link 500,4 --samples 1\n"}
 SHORTER_DEMO = {
     "profile: profiles/": f"profile: {ROOT}/configs/profiles/",
     "a_us: 1000, gbps: 0.9}": "a_us: 100, gbps: 20}",
     "block: 1, max: 12": "block: 1, max: 2",
 }
 # Lines that no measurement changes, apart from their numbers.
-STEADY = re.compile(r"strategy +(compressor|buckets)|Result:|Report:|Wrote |Trained ")
+STEADY = re.compile(r"strategy +(compressor|buckets)|Result:|Report:|Wrote ")
 
 
 def substituted(text, substitutions):
@@ -58,7 +58,7 @@ def test_the_tutorial_with_less_to_measure(tmp_path):
     demo = substituted((ROOT / "configs/demo.yaml").read_text(), SHORTER_DEMO)
     (tmp_path / "demo.yaml").write_text(demo)
     table = follow(substituted(tutorial_page.PAGE.read_text(), SHORTER_PAGE), tmp_path)
-    assert re.search(r"Do not trust these times: (\d+) of \1 cases got only 2 samples", table.split("\nstrategy")[0])
+    assert re.search(r"Do not trust these times: (\d+) of \1 cases got only 2 samples", table.partition("\nstrategy")[2])
 
 
 @pytest.mark.nightly
