@@ -61,7 +61,8 @@ def test_a_standard_config_has_the_jobs_of_its_run_and_is_stored_whole(program, 
 
 
 def test_the_split_plan_of_the_manual_is_ranked_with_the_others(program):
-    (plan,) = re.findall(r"```json\n(.*?)```", (ROOT / "docs/experiments.md").read_text(), re.DOTALL)
+    page = (ROOT / "docs/reference/formats.md").read_text()
+    (plan,) = re.findall(r"# Splitting a bucket\n.*?```json\n(.*?)```", page, re.DOTALL)
     Path("plan.json").write_text(plan)
     done = program.run("simulate", "standard", "--model", "resnet50", "--strategy-command", "mine=cat plan.json")
     assert done.returncode == 0 and "link" not in done.stderr, done.stderr
