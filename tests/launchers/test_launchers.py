@@ -9,7 +9,8 @@ import jsonschema
 import pytest
 from sandbox import PAGE, ROOT, Sandbox, cases_in
 
-COMMANDS = re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)
+# The commands that the page shows with their output need no launcher, and tests/cli/test_guide.py runs them.
+COMMANDS = re.findall(r"```sh\n([^`]*)```(?!\n\n```text)", PAGE)
 
 
 def hosts_of(command: str) -> tuple[str, str]:
