@@ -4,7 +4,7 @@
 # parts of README.md and of the manual. Rejects a disturbed run with exit code 3 and then changes no page.
 # Usage: ci/figures.sh [--demo DIR] [--busy] [--no-build] [STEP...]
 # The steps are demo, standard, real_gemms, tutorial, compressors, examples, ddp, step_times, time_to_loss, predictions,
-# real_training, papers, write and picture (default: all).
+# real_training, papers, guide, write, gpu_clusters and picture (default: all).
 # A virtual machine counts as disturbed if its host takes over 2 % of the cores' time.
 # --busy measures next to other work, and labels the figures so. --no-build takes build/release as it is.
 # --demo takes the result that `mergewise run demo` left in DIR (out/demo) instead of measuring it again.
@@ -13,7 +13,7 @@
 # layer times that ci/beside_ddp.sh names.
 # The measurements stay in out/figures, so a step that was rejected can be repeated alone, followed by `write`.
 # `write` keeps the parts that have no measurement there, and simulates the simulated ones again with the built binary.
-# `picture` needs only the built binary and Chromium.
+# `gpu_clusters` and `picture` measure nothing. They need only the built binary, and `picture` needs Chromium.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

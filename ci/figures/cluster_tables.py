@@ -97,7 +97,12 @@ def diagnosed(predictions: Json) -> str:
         [row["compute"], row["compressor"], f"{row['predicted, ms']}, {row['measured, ms']} ({row['error']})", ""]
         for row in compressed
     ]
-    head = ["layer times", "advice", "predicted and measured step, ms", "predicted and measured, of the default"]
+    head = [
+        "layer times",
+        "advice",
+        "predicted and measured step, ms",
+        "predicted and measured step / DDP's default step",
+    ]
     right = sum(row["delayed rank"] == row["named rank"] for row in buckets)
     return (
         table(head, rows)

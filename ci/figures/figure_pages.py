@@ -10,8 +10,8 @@ from statistics import median
 
 import cluster_tables
 import demo_files
+import gpu_clusters
 import paper_jobs
-import ratio_curves
 import real_gemms
 import real_training
 import simulated_parts
@@ -62,7 +62,7 @@ def write(out: Path, root: Path) -> None:
     usual = re.findall(r"(?m)^Machine: .*", (root / "docs/results.md").read_text(encoding="utf-8"))[0]
     for name, (step, make) in _measured_parts().items():
         if step in records:
-            machine = _machine(records[step])
+            machine = machine_line(records[step])
             is_usual = set(machine.replace(units.NBSP, " ").split(", ")) <= set(usual.split(", "))
             results[name] = make(records[step]) + ("" if is_usual or name in PREDICTED_PARTS else f"\n\n{machine}")
     pages = {
@@ -70,18 +70,15 @@ def write(out: Path, root: Path) -> None:
         "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)}),
     }
     readme = {}
-    if "tutorial" in records:
-        readme["sweep"] = _sweep(records["tutorial"]["outputs"])
     if "examples" in records:
         readme["compare"] = cluster_tables.comparison(records["examples"])
     if record := records.get("standard"):
-        readme["standard"] = f"{standard_scores.dense(record)}\n\n{_machine(record)}"
+        readme["standard"] = f"{standard_scores.dense(record)}\n\n{machine_line(record)}"
         readme["standard compressed"] = standard_scores.compressed(record)
-        pages[ratio_curves.PICTURE] = ratio_curves.svg(record)
     if "demo" in records:
         result = records["demo"]["result"]
         check_undisturbed(result)
-        pages |= demo_files.files(result, _setup(result))
+        pages["docs/sample-report.html"] = demo_files.sample_report(result)
     for page, names in PARTS_OUTSIDE_THE_RESULTS.items():
         pages[page] = _filled(root / page, {name: results.pop(name) for name in names if name in results})
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
@@ -91,6 +88,13 @@ def write(out: Path, root: Path) -> None:
     print(f"figures: wrote {', '.join(pages)}")
     if kept := [step for step in MEASURING_STEPS if step not in records]:
         print(f"figures: kept the figures of these steps, which have no measurement in {out}: {' '.join(kept)}")
+
+
+def write_gpu_clusters(root: Path) -> None:
+    """These simulations take too long to repeat at every `write`."""
+    results = gpu_clusters.predict(PROGRAM)
+    for name, make in (("README.md", gpu_clusters.main_entries), ("docs/results.md", gpu_clusters.all_entries)):
+        (root / name).write_text(_filled(root / name, {"GPU clusters": make(results)}), encoding="utf-8")
 
 
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
@@ -118,22 +122,14 @@ def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
 
 def _tutorial(page: Path, records: Json) -> str:
     outputs = {
-        command: demo_files.with_short_paths(OMITTED.sub("", printed))
+        command: demo_files.with_short_paths(OMITTED.sub("", printed).replace("\n\n\n", "\n\n"))
         for record in records.values()
         for command, printed in record.get("outputs", {}).items()
     }
-    text = _filled(page, {"machine": _machine(records["tutorial"])} if "tutorial" in records else {})
+    text = _filled(page, {"machine": machine_line(records["tutorial"])} if "tutorial" in records else {})
     if "tutorial" in records and (missing := {step.command for step in steps_of(text)} - {DEMO, *outputs}):
         raise RunRejected(f"the tutorial's command {min(missing)!r} was not run: repeat the step `tutorial`")
     return with_outputs(text, outputs)
-
-
-def _sweep(outputs: dict[str, str]) -> str:
-    """Shortens the output of the tutorial's sweep to its measured columns and the code that it advises."""
-    printed = next(printed for command, printed in outputs.items() if "--bucket-cap-mb" in command)
-    head, *rows, code = re.findall(r"(?m)^(?:strategy |ddp |    model = ).*", printed)
-    end = head.index("hidden") + len("hidden")
-    return "\n".join(["```text", *(line[:end] for line in (head, *rows)), code, "```"])
 
 
 def _filled(page: Path, blocks: dict[str, str]) -> str:
@@ -148,20 +144,11 @@ def _filled(page: Path, blocks: dict[str, str]) -> str:
     return text
 
 
-def _machine(record: Json) -> str:
+def machine_line(record: Json) -> str:
     machine = record["machine"]
     cores = units.plural(machine["cores"], "virtual core" if machine["virtual"] else "core")
     isa = f", {ISA_NAMES[machine['isa']]}" if "isa" in machine else ""
     return f"Machine: {machine['cpu']}, {cores}{isa}, {'next to other work' if record.get('busy') else 'idle'}."
-
-
-def _setup(result: Json) -> str:
-    case = result["cases"][0]
-    link = case["link"]
-    return (
-        f"`{case['workload']['name']}` on {case['ranks']} ranks, over an emulated link of {link['gbps']:g}"
-        f"{units.NBSP}Gbit/s with {link['a_us'] / 1000:g}{units.NBSP}ms of latency"
-    )
 
 
 def _compressors(measured: Json) -> str:

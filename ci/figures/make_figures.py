@@ -2,6 +2,7 @@
 """Measures the published figures on this machine, and writes them into the README and the manual."""
 
 import argparse
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable
@@ -11,6 +12,8 @@ from pathlib import Path
 import cluster_runs
 import figure_pages
 import figure_runs
+import guide_pages
+import guide_pictures
 import paper_jobs
 import picture
 import real_gemms
@@ -18,7 +21,15 @@ import real_training
 import standard_runs
 from tutorial_page import ROOT, StepFailed
 
-STEPS = (*figure_pages.MEASURING_STEPS, "write", "picture")
+STEPS = (*figure_pages.MEASURING_STEPS, "guide", "write", "gpu_clusters", "picture")
+
+
+def rewrite_guide(out: Path, busy: bool) -> None:
+    nsys = shutil.which("nsys") or next(ROOT.glob("build/nsys-env/**/nsys"), None)
+    if nsys is None:
+        raise figure_runs.RunRejected("the guide needs Nsight Systems: put `nsys` on the PATH")
+    machine = figure_pages.machine_line({"machine": figure_runs.machine(), "busy": busy})
+    guide_pages.rewrite(out, figure_runs.PROGRAM, Path(nsys), machine.replace("\N{NO-BREAK SPACE}", " "), busy)
 
 
 def main() -> int:
@@ -52,16 +63,21 @@ def main() -> int:
     steps = [step for step in STEPS if step in (options.steps or STEPS)]
     for index, step in enumerate(steps):
         try:
-            if index == 0 and step in measurements:
+            if index == 0 and step in (*measurements, "guide"):
                 figure_runs.prepare(out, build=not options.no_build)
             print(f"figures: {step}", flush=True)
             if step in measurements:
                 with figure_runs.recording(out, step, options.busy) as record:
                     measurements[step](record)
+            elif step == "guide":
+                rewrite_guide(out, options.busy)
             elif step == "write":
                 figure_pages.write(out, ROOT)
+            elif step == "gpu_clusters":
+                figure_pages.write_gpu_clusters(ROOT)
             else:
                 picture.draw(ROOT / "docs/report.png")
+                guide_pictures.draw(out)
         except (figure_runs.RunRejected, StepFailed, OSError, subprocess.SubprocessError) as error:
             print(f"figures: {error}", file=sys.stderr)
             print(f"figures: this step changed no page; still to do: {' '.join(steps[index:])}", file=sys.stderr)

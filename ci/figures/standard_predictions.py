@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Predicts the scores of `standard` at other ratios and latencies, and of the strategies that it does not rank."""
+"""Predicts the scores of `standard` at other latencies, and of the strategies that it does not rank."""
 
 import json
 import tempfile
@@ -9,7 +9,6 @@ from statistics import geometric_mean
 
 from figure_runs import Json, output_of
 
-RATIOS = (0.25, 0.35, 0.5, 0.7, 0.85, 1, 1.2, 1.5, 2, 2.8, 4)
 LATENCIES_US = (20, 2000)
 ROUND_SIZES = (1_000_000, 2_000_000, 5_000_000, 10_000_000, 20_000_000)
 
@@ -50,7 +49,6 @@ def predict(program: Path) -> Json:
         ]
 
     return {
-        "by_ratio": scores(RATIOS, round(config["link"]["a_us"])),
         "by_latency": {str(latency): scores((1, 2), latency) for latency in LATENCIES_US},
         "not_ranked": {name: _best_changes(program, config, entries) for name, entries in NOT_RANKED.items()},
     }

@@ -4,51 +4,47 @@
 from collections.abc import Sequence
 from statistics import median
 
-from figure_runs import Json
+from figure_runs import Json, RunRejected
 from markdown_text import table, wrapped
 from mergewise_report import units
 
 BASELINE = "DDP's default"
 COMPRESSORS = {"topk": "top-k", "dgc": "DGC"}
-# These plans are beyond DDP. The others run in DDP, with the buckets that `mergewise plan` exports.
-RUNTIMES = {
-    "horovod": "Horovod",
-    "megatron": "Megatron",
-    "fsdp": "FSDP2",
-    "dear": "DeAR; no clipping",
-    "priority": "our example; no clipping",
-    "deferred_gather": "`defer_updates`, experimental",
+# The README has only these rows. Each says what its strategy does.
+MAIN_ROWS = {
+    "fsdp param_dtype=bf16": "FSDP2 with bf16 weights, full prefetching and `reshard_after_forward=False`",
+    "megatron param_dtype=bf16": "Megatron with bf16 weights, its distributed optimizer and `--overlap-param-gather`",
+    "fsdp": "FSDP2 with fp32 weights, full prefetching and `reshard_after_forward=False`",
+    "megatron": "Megatron with fp32 weights, its distributed optimizer and `--overlap-param-gather`",
+    "deferred_gather": "Ours: finishes some all-reduces during the next forward pass",
+    "optimal": "Ours: the DDP buckets that our performance model predicts to be fastest",
+    "mg_wfbp": "MG-WFBP",
+    "tuned": "DDP with the best `bucket_cap_mb`",
+    "wfbp": "One all-reduce for each tensor",
+    "single": "One all-reduce after the backward pass",
 }
-# tests/torch/test_real_frameworks.py compares these rivals with their real code.
-CHECKED = ("ddp", "megatron", "fsdp")
-# The README ranks only these with compression.
-HEADLINE = ("priority", "robust", "mg_wfbp", "omgs", "mergecomp")
+MAIN_COMPRESSED_ROWS = {
+    "mg_wfbp (extended)": "MG-WFBP, extended by us with a minimum bucket size",
+    "omgs": "OMGS-SGD",
+    "mergecomp max_groups=2": "MergeComp with its authors' two buckets",
+    "mergecomp max_groups=64 (extended)": "MergeComp, extended by us to more than two buckets",
+}
 
 
-def _signed(fraction: float) -> str:
+def signed(fraction: float) -> str:
     return f"{round(100 * fraction, 1) + 0.0:+.1f}"
 
 
 def _change(row: Json, with_interval: bool = False) -> str:
     if (change := row["change"]) is None:
         return "baseline"
-    return f"{_signed(change['value'])} %" + (
-        f" ({_signed(change['low'])} to {_signed(change['high'])})" if with_interval else ""
+    return f"{signed(change['value'])} %" + (
+        f" ({signed(change['low'])} to {signed(change['high'])})" if with_interval else ""
     )
 
 
 def _name(row: Json) -> str:
     return f"`{row['label']}`" if row["change"] else BASELINE
-
-
-def strategy_of(row: Json) -> str:
-    """A label begins with the strategy's id, and goes on with the options that tell its entries apart."""
-    return str(row["label"]).split()[0]
-
-
-def _runtime(row: Json) -> str:
-    strategy = strategy_of(row)
-    return ("DDP" if row["for_ddp"] else RUNTIMES[strategy]) + " \N{CHECK MARK}" * (strategy in CHECKED)
 
 
 def _compressor(part: Json) -> str:
@@ -75,7 +71,7 @@ def _strategies(scores: Sequence[Json]) -> list[list[Json]]:
 
 def _bound(scores: Sequence[Json]) -> list[str]:
     messages = "these messages" if _compressor(scores[0]) else "fp32 all-reduces"
-    return [f"the bound of {messages}, predicted", *(f"{_signed(score['bound_change'])} %" for score in scores)]
+    return [f"the bound of {messages}, predicted", *(f"{signed(score['bound_change'])} %" for score in scores)]
 
 
 def _slowed(pooled: Json) -> str:
@@ -95,33 +91,33 @@ def _slowed(pooled: Json) -> str:
     return f"The link was slowed for {named}." if named else "No link was slowed."
 
 
-def _overall(pooled: Json) -> list[Json]:
-    return [score for score in pooled["verdict"]["scores"] if score["comm_ratio"] is None]
-
-
 def _percents(changes: dict[str, float]) -> list[str]:
-    return [f"{_signed(change)} %" for change in changes.values()]
+    return [f"{signed(change)} %" for change in changes.values()]
+
+
+def _main_table(scores: Sequence[Json], described: dict[str, str]) -> str:
+    rows = {own[0]["label"]: own for own in _strategies(scores)}
+    if missing := described.keys() - rows.keys():
+        raise RunRejected(f"the README expects the entry '{min(missing)}', which was not measured: update {__file__}")
+    return table(
+        ["strategy", "what it does", *map(_head, scores)],
+        ([f"`{label}`", described[label], *map(_change, own)] for label, own in rows.items() if label in described),
+    )
+
+
+def _latency(scores: Sequence[Json]) -> str:
+    latencies = sorted(round(latency / 1e3) for score in scores for latency in score["latency_ns"])
+    return " to ".join(map(str, dict.fromkeys([latencies[0], latencies[-1]]))) + f"{units.NBSP}µs"
 
 
 def dense(record: Json) -> str:
-    scores, (overall,) = by_ratio(record["standard"]), _overall(record["standard"])
-    hidden = {row["label"]: f"{100 * row['hidden']:.0f} %" for row in overall["rows"]}
-    rows = [
-        [_name(own[0]), *map(_change, own), hidden[own[0]["label"]], _runtime(own[0])] for own in _strategies(scores)
-    ]
-    return table(
-        ["against DDP's default", *map(_head, scores), "comm. hidden", "what runs it today"],
-        [[*_bound(scores), "", ""], *rows],
-    )
+    scores = by_ratio(record["standard"])
+    return f"{_main_table(scores, MAIN_ROWS)}\n\nThe latency of an all-reduce was {_latency(scores)}."
 
 
 def compressed(record: Json) -> str:
-    scores = by_ratio(record["standard_compressed"])
-    shown = [score for score in scores if score["comm_ratio"] == 1]
-    return table(
-        ["against DDP's buckets", *map(_head, shown)],
-        ([_name(own[0]), *map(_change, own)] for own in _strategies(shown) if strategy_of(own[0]) in HEADLINE),
-    )
+    scores = [score for score in by_ratio(record["standard_compressed"]) if score["comm_ratio"] == 1]
+    return _main_table(scores, MAIN_COMPRESSED_ROWS)
 
 
 def not_ranked(record: Json) -> str:
@@ -156,7 +152,7 @@ def every_job(config: str, record: Json) -> str:
             [
                 ", ".join(filter(None, [f"`{job['model']}`", _compressor(ranking), f"{job['ratio']:g}"])),
                 f"{baseline['step_ns'] / 1e6:.0f} ms",
-                *(_signed(own[label]["change"]["value"]) + marks[label] for label in labels),
+                *(signed(own[label]["change"]["value"]) + marks[label] for label in labels),
             ]
         )
     first = "model, " + "compressor, " * bool(_compressor(pooled["verdict"]["rankings"][0])) + "ratio"
@@ -166,13 +162,11 @@ def every_job(config: str, record: Json) -> str:
 def with_intervals(config: str, record: Json) -> str:
     pooled = record[config]
     errors, scores = pooled["errors"], by_ratio(pooled)
-    latencies = sorted(round(latency / 1e3) for score in scores for latency in score["latency_ns"])
-    latency = " to ".join(map(str, dict.fromkeys([latencies[0], latencies[-1]])))
     return "\n\n".join(
         [
             _score_table(scores),
             wrapped(
-                f"{_slowed(pooled)} The smallest collective took {latency}{units.NBSP}µs. A launch took up to "
+                f"{_slowed(pooled)} The smallest collective took {_latency(scores)}. A launch took up to "
                 f"{max(pooled['seconds']) / 60:.0f} minutes. The median error of the predictions is "
                 f"{units.percent(median(errors))}, and the largest is {units.percent(max(errors))}. "
                 f"Of the {len(errors)} "

@@ -17,6 +17,7 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 
 import figure_pages  # noqa: E402
 import figure_runs  # noqa: E402
+import gpu_clusters  # noqa: E402
 import picture  # noqa: E402
 import standard_runs  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
@@ -53,17 +54,6 @@ def demo_steps():
     return {strategy: float(step) for strategy, step in shown}
 
 
-def test_the_readme_has_each_papers_first_comparison():
-    firsts = [
-        next(row for row in table("paper") if row["paper"] == paper) for paper in ("MG-WFBP", "OMGS-SGD", "MergeComp")
-    ]
-    ours, theirs = (
-        "{}, {} and {}".format(*(row[column].split()[0] for row in firsts))
-        for column in ("the paper's strategy", "the authors' figure")
-    )
-    assert f"speed-ups of {ours}, where their authors report {theirs}." in README
-
-
 def change(cell):
     return re.split(r" \(|;", cell)[0]
 
@@ -85,41 +75,45 @@ def test_the_scores_follow_from_the_jobs(score, job, counts):
 
 
 def test_the_readme_has_the_scores_of_the_results():
-    dense, compressed, _ = tables_in((ROOT / "README.md").read_text(encoding="utf-8").replace("`", ""))
-    assert README.count("Machine: ") == 1 and {"omgs", "mergecomp"} < {next(iter(row.values())) for row in compressed}
-    assert {row["score; hidden"] for row in table("score; hidden")} < {next(iter(row.values())) for row in dense}
-    for shown, heads in (
-        (dense, ("score; hidden", "not ranked, predicted")),
-        (compressed, ("score; hidden, compression",)),
-    ):
-        results = {row[head]: row for head in heads for row in table(head)}
+    tables = tables_in((ROOT / "README.md").read_text(encoding="utf-8").replace("`", ""))
+    dense, compressed = (rows for rows in tables if "what it does" in rows[0])
+    assert README.count("Machine: ") == 1
+    assert {row["strategy"].split()[0] for row in compressed} == {"mg_wfbp", "omgs", "mergecomp"}
+    for shown, head in ((dense, "score; hidden"), (compressed, "score; hidden, compression")):
+        results = {row[head]: row for row in table(head)}
         for row in shown:
-            name = next(iter(row.values())).removesuffix(", predicted")
-            for column in (column for column in row if "ratio" in column and not name.startswith("the bound")):
-                assert row[column] == change(results[name][column]), (name, column)
+            for column in list(row)[2:]:
+                assert row[column] == change(results[row["strategy"]][column]), (row["strategy"], column)
 
 
-def test_the_readmes_conclusions_follow_from_the_jobs():
-    def best(job, names):
-        return min(number(job[name]) for name in names)
+def test_the_readmes_conclusions_follow_from_both_tables():
+    head = "change in %, with / without the slowdown"
+    # Each of these has the scores of one cluster under one assumption, or of one measured ratio.
+    slow, fast = [], []
+    for cluster, assumption in itertools.product(list(table(head)[0])[1:], (0, 1)):
+        scores = {row[head]: float(row[cluster].split("/")[assumption]) for row in table(head) if row[cluster] != "n/a"}
+        (slow if "Ethernet" in cluster else fast).append(scores)
+    ranked = [row for row in table("score; hidden") if row["score; hidden"] != "DDP's default"]
+    measured = [{row["score; hidden"]: number(row[f"ratio {ratio}"]) for row in ranked} for ratio in (1, 1.5, 2)]
 
-    def span(ratios, figure):
-        figures = [figure(job) for job in table("model, ratio") if job["model, ratio"].split()[-1] in ratios]
-        assert len(figures) == 4 * len(ratios)
-        return f"{round(min(figures))} to {round(max(figures))}"
+    def buckets(scores):
+        return min(scores[name] for name in ("optimal", "robust", "mg_wfbp", "tuned"))
 
-    def behind(job):
-        return best(job, ["megatron"]) - best(job, overlapping + buckets)
+    assert "no strategy is predicted to gain 4 %" in README and all(min(own.values()) > -4 for own in fast)
+    assert all(own["tuned"] < own["mg_wfbp"] + 1.5 for own in measured + slow + fast)
+    assert f"gain at most {round(-min(map(buckets, measured)))} % in the measured table" in README
+    assert "under 5 % in the predicted" in README and min(map(buckets, slow + fast)) > -5
+    assert all(own["deferred_gather"] < buckets(own) for own in measured[1:] + slow)
+    assert all(min(own, key=own.get) == gpu_clusters.HOOK for own in slow)
+    halved = [(own[name], own) for own in slow for name in own if name.endswith("=bf16")]
+    assert halved and all(score < min(own["priority"], own["deferred_gather"]) for score, own in halved)
 
-    buckets, overlapping = ["optimal", "robust", "mg_wfbp", "tuned"], ["priority", "deferred_gather"]
-    assert f"better buckets gain {span(['1'], lambda job: -best(job, buckets))} % at a ratio of 1" in README
-    assert f"runs gains {span(['2'], lambda job: -best(job, ['deferred_gather']))} %" in README
-    assert (
-        f"{span(['1', '2'], behind)} points behind the best plan at the ratios 1 and 2, "
-        f"and {span(['1.5'], behind)} at 1.5"
-    ) in README
-    assert f"boundaries gain {span(['2'], lambda job: -best(job, buckets))} % at a ratio of 2" in README
-    assert f"forward pass gains {span(['2'], lambda job: -best(job, overlapping))} %" in README
+
+@pytest.mark.slow
+def test_the_predictions_for_gpu_clusters_are_todays(program):
+    results = gpu_clusters.predict(program.path)
+    assert " ".join(gpu_clusters.main_entries(results).split()) in README, "run ci/figures.sh gpu_clusters"
+    assert gpu_clusters.all_entries(results) in FIGURES, "run ci/figures.sh gpu_clusters"
 
 
 def test_the_readme_has_the_accuracy_on_unseen_runs():
@@ -168,17 +162,9 @@ def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(prog
         assert (tmp_path / name).read_text("utf-8") == expected, "run ci/figures.sh write"
 
 
-def test_the_timeline_and_the_sample_report_show_the_same_run():
-    timeline, report = (
-        " ".join((ROOT / "docs" / name).read_text("utf-8").split())
-        for name in ("images/timeline.svg", "sample-report.html")
-    )
-    steps = demo_steps()
-    assert all(f"{step} ms" in report for step in steps.values())
-    # The tutorial's 477.5 ms can be 477 or 478 ms in the timeline, which rounds the same median.
-    drawn = [int(step) for step in re.findall(r": (\d+) ms", timeline)]
-    for strategy in ("priority", "optimal", "mg_wfbp", "ddp", "single", "wfbp"):
-        assert any(abs(step - steps[strategy]) <= 0.5 for step in drawn), strategy
+def test_the_tutorial_and_the_sample_report_show_the_same_run():
+    report = " ".join((ROOT / "docs/sample-report.html").read_text("utf-8").split())
+    assert all(f"{step} ms" in report for step in demo_steps().values())
 
 
 def test_the_picture_is_todays(program, tmp_path):
