@@ -84,13 +84,18 @@ class HeadlineWriter {
 
   [[nodiscard]] std::string undecided() const {
     const auto& change = headline_.change;
+    const bool is_capped = std::ranges::any_of(cases_, [](const CaseRecord& record) {
+      return record.stopped == "max" && record.summary &&
+             record.summary->count < kMinSamplesForInterval;
+    });
     return fmt::format(
         "the winner is undecided: {} has the lowest median{}{}, but every case needs at least {} "
-        "samples, so raise --budget or --samples.",
+        "samples, so raise {}.",
         name(first_),
         headline_.rule == Headline::Rule::kJobsLed ? " on " + job_name(cases_, verdict_, first_)
                                                    : scope(),
-        change ? ", at " + against_baseline(*change) : "", kMinSamplesForInterval);
+        change ? ", at " + against_baseline(*change) : "", kMinSamplesForInterval,
+        is_capped ? "--samples" : "--budget");
   }
 
   [[nodiscard]] std::string leaders() const {

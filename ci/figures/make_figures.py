@@ -25,7 +25,7 @@ STEPS = (*figure_pages.MEASURING_STEPS, "guide", "write", "gpu_clusters", "pictu
 
 
 def rewrite_guide(out: Path, busy: bool) -> None:
-    nsys = shutil.which("nsys") or next(ROOT.glob("build/nsys-env/**/nsys"), None)
+    nsys = shutil.which("nsys") or next(ROOT.glob("build/nsys-env/nsight-compute*/host/target-linux-*/nsys"), None)
     if nsys is None:
         raise figure_runs.RunRejected("the guide needs Nsight Systems: put `nsys` on the PATH")
     machine = figure_pages.machine_line({"machine": figure_runs.machine(), "busy": busy})

@@ -201,8 +201,8 @@ def _pinned_banner(result: Result) -> list[Banner]:
         key in given - calibrated and isinstance(profile, dict) and profile.get("all_reduce")
         for key, profile in result.profiles.items()
     )
-    text = "The plans come from the costs in a profile, so a busy machine cannot change them. The times were measured."
-    return [Banner("caution", "Costs are pinned.", text)] if pinned and not result.simulated else []
+    text = "Its costs are pinned, so a busy machine cannot change the plans. The step times were measured."
+    return [Banner("caution", "Plans come from a stored profile.", text)] if pinned and not result.simulated else []
 
 
 def _excess_banners(result: Result) -> list[Banner]:

@@ -52,9 +52,9 @@ def test_distrust_reaches_the_file_and_the_page_but_not_the_exit_code(program: A
     result = result_of(tmp_path)
     assert "machine_bound" in result["trust"]["causes"] and len(result["comparisons"]) == 1
     text = page_of(tmp_path / "result.json")
-    first, _, _, above_the_table, *_ = done.stdout.splitlines()
-    assert first.endswith("Gloo") and above_the_table == result["trust"]["text"]
-    assert result["trust"]["text"] in text and "Costs are pinned" in text
+    assert done.stdout.splitlines()[0].endswith("Gloo")
+    assert result["trust"]["text"] in done.stdout.partition("\nhidden: ")[2].splitlines()
+    assert result["trust"]["text"] in text and "costs are pinned" in text
 
 
 def test_llama_fits_only_when_it_is_sharded(program: Any, tmp_path: Path) -> None:

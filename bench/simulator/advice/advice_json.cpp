@@ -20,8 +20,8 @@ constexpr std::array kOutcomeIds{"keep",      "buckets",   "compress", "shard",
                                  "too_large", "undecided", "unknown",  "ddp"};
 
 constexpr const char* kNobodysTraining =
-    "There is no advice, because a job with a slowed link or scaled layer times is nobody's "
-    "training.";
+    "There is no advice, because a job with a slowed link or scaled layer times does not represent "
+    "your training.";
 constexpr const char* kTooLargeToTrain =
     "There is no advice, because the batch that gives the ratio fits the replay, but would not fit "
     "into the GPU's memory in a training. Measure your own with --model and --batch.";

@@ -51,7 +51,7 @@ std::string deferring_note(const Candidate& candidate, const Profile& profile,
   std::string note = fmt::format(
       "`mergewise.defer_updates(model, optimizer, plan=\"{}\")` is experimental. Its plan {} and "
       "needs {} more. On NCCL, a model with buffers needs DDP's `broadcast_buffers=False`. The "
-      "plan fits only this exact model, so export your own model. No GPU has run the call.",
+      "plan fits only this exact model, so export your own model. It has not yet run on a GPU.",
       has_plan ? candidate.plan_file : kUnstoredPlan, gain,
       human_bytes(static_cast<Bytes>(deferring_bytes(profile))));
   if (has_plan) return note;

@@ -52,7 +52,7 @@ TEST_F(ClosingList, ClaimsOnlyWhatWasCompared) {
                               HasSubstr("baseline  was compared with no other buckets"),
                               Not(HasSubstr("fastest"))));
   samples = 4;
-  add("omgs", 4, 100);
+  add("omgs", 4, 100).stopped = "max";
   EXPECT_THAT(listed(),
               AllOf(HasSubstr("undecided"), HasSubstr("--samples"), Not(HasSubstr("fastest"))));
 }
