@@ -46,38 +46,41 @@ not_in_nav: /files/
 
 nav:
   - index.md
-  - Start:
+  - Guide:
       - tutorial.md
-      - install.md
-  - Benchmark:
       - running.md
       - clusters.md
-      - models.md
-      - strategies.md
-      - compressors.md
-      - experiments.md
       - report.md
       - nsight.md
       - tracking.md
-  - Judge the numbers:
-      - methodology.md
-      - results.md
-      - validation.md
-      - performance-model.md
-  - Speed up a job:
-      - advice.md
+  - When needed:
+      - install.md
+      - models.md
+      - experiments.md
       - troubleshooting.md
+  - Extra tools:
+      - advice.md
       - diagnose.md
-      - sharding.md
       - pytorch.md
       - pytorch-limits.md
+      - sharding.md
+  - Background:
+      - methodology.md
+      - strategies.md
+      - compressors.md
+      - performance-model.md
+      - results.md
+      - validation.md
   - Reference:
       - reference/commands.md
       - reference/config.md
       - reference/options.md
       - reference/formats.md
       - reference/environment.md
+      - reference/clusters.md
+      - reference/tracking.md
+      - reference/microbenchmarks.md
       - reference/python.md
+      - reference/papers.md
       - reference/glossary.md
       - reference/upgrading.md
-      - reference/papers.md

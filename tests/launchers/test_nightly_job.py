@@ -13,7 +13,7 @@ import pytest
 from sandbox import ROOT, Sandbox
 
 SECTION = (ROOT / "docs/tracking.md").read_text().partition("### Repeat a run every night\n")[2].partition("\n### ")[0]
-SUBMIT, ACCEPT, SUBMIT_WITH_STRATEGY = re.findall(r"(?m)^    (\S.*)", SECTION)
+SUBMIT, ACCEPT, SUBMIT_WITH_STRATEGY = re.findall(r"```sh\n(.*)\n```", SECTION)
 # Both nodes share the cores with whatever else runs here, which can slow a short collective by a quarter.
 CHECK = "check --threshold 40%"
 # The nodes have no GPUs. A shell function adapts the job as a user would adapt its #SBATCH line.
