@@ -5,8 +5,7 @@ include(CMakePackageConfigHelpers)
 
 install(TARGETS mergewise_installed)
 # Messages cite the manual as docs/NAME.md. Its table of contents is in README.md.
-install(DIRECTORY configs docs DESTINATION share/mergewise)
-install(FILES README.md DESTINATION share/mergewise)
+install(SCRIPT ${CMAKE_CURRENT_LIST_DIR}/MergewiseInstallManual.cmake)
 
 install(PROGRAMS ci/gpu_check.sh DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(DIRECTORY tests/emulation/cuda_torch DESTINATION share/mergewise COMPONENT bundle EXCLUDE_FROM_ALL

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from .conftest import SOURCE
+from .test_installed_manual import dead_links
 
 sys.path.insert(0, str(SOURCE / "tests/support"))
 from needs import need_gpu_module
@@ -77,6 +78,7 @@ def test_it_holds_what_its_page_promises(bundle):
     for name in ("README.md", "LICENSE", "gpu_check.sh", "share/mergewise/configs/quickstart.yaml", "share/licenses",
                  "share/mergewise/docs/install.md", "lib/libmergewise_compress.so"):
         assert (bundle / name).exists(), name
+    assert dead_links(bundle / "share/mergewise") == []
     (wheel,) = bundle.glob("*.whl")
     listed = subprocess.run([sys.executable, "-m", "zipfile", "-l", wheel], capture_output=True, text=True, check=True)
     assert "mergewise_report/templates/" in listed.stdout and "convergence/page.css" in listed.stdout

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from .conftest import SOURCE
+from .test_installed_manual import dead_links
 
 
 def output_of(*command: str | Path) -> str:
@@ -53,6 +54,15 @@ def test_a_consumer_plans_as_the_program_does(prefix: Path, consumer: Path) -> N
     )
     assert [int(end) for end in ends.split()] == plan["groups"]
     assert float(iteration) == plan["iteration_ns"]
+
+
+def test_the_manual_shows_the_consumers_code_and_output(consumer: Path) -> None:
+    section = (SOURCE / "docs/install.md").read_text().partition("## The C++ library")[2]
+    blocks = dict(re.findall(r"(?s)```(\w+)\n(.*?)```", section))
+    profile, strategy = blocks["sh"].split()[-2:]
+    assert output_of(consumer / "plan_profile", SOURCE / profile, strategy).split() == blocks["text"].split()
+    source = (SOURCE / "tests/consumer/plan_profile.cpp").read_text()
+    assert [line for line in blocks["cpp"].splitlines() if line not in source] == []
 
 
 def test_our_warnings_and_sanitizers_do_not_reach_it(consumer: Path) -> None:
@@ -103,6 +113,7 @@ def assert_help_leads_to_the_cited_pages(program: Path, installation: Path) -> N
     ).split()
     assert "docs/pytorch.md" in cited
     assert [page for page in cited if not (manual.parent / page).is_file()] == []
+    assert dead_links(manual.parent) == []
 
 
 def test_the_help_leads_to_the_installed_manual(prefix: Path) -> None:

@@ -274,6 +274,7 @@ def test_the_sdist_has_every_source_of_the_wheel_and_no_link(tmp_path: Path) -> 
         "cmake",
         "configs",
         "docs",
+        "examples",
         "kernels",
         "python",
         "reports/mergewise_report",

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+# Installs the manual, the configs and the examples into share/mergewise, with every file that their links lead to.
+# Files keep their paths, so relative links work as in a clone. This script runs during `cmake --install`, so a new link
+# needs no new rule. To run it alone: cmake -DCMAKE_INSTALL_PREFIX=DIRECTORY -P cmake/MergewiseInstallManual.cmake
+cmake_policy(PUSH)
+cmake_policy(VERSION 3.25)
+
+# Sets `result` to the files that a page links to. All paths are relative to `root`. A link to a directory stands for its
+# README, or else for the files in it. Dead links are skipped: the tests report them, and they must not stop a user.
+function(mergewise_linked_files result root page)
+  file(READ "${root}/${page}" text)
+  string(REPLACE "](" "<link>" text "${text}")  # An unmatched bracket would join the elements of a list.
+  string(REGEX MATCHALL "<link>[A-Za-z0-9_./+-]+[#)]" links "${text}")
+  list(TRANSFORM links REPLACE "^<link>(.*).$" "\\1")
+  cmake_path(GET page PARENT_PATH directory)
+  set(found "")
+  foreach(link IN LISTS links)
+    cmake_path(APPEND directory "${link}" OUTPUT_VARIABLE target)
+    if(EXISTS "${root}/${target}/README.md")
+      cmake_path(APPEND target README.md)
+    endif()
+    cmake_path(NORMAL_PATH target)
+    if(target MATCHES "^(/|\\.\\.)" OR NOT EXISTS "${root}/${target}")
+      continue()
+    elseif(IS_DIRECTORY "${root}/${target}")
+      file(GLOB target LIST_DIRECTORIES false RELATIVE "${root}" "${root}/${target}/*")
+    endif()
+    list(APPEND found ${target})
+  endforeach()
+  set(${result} "${found}" PARENT_SCOPE)
+endfunction()
+
+block(PROPAGATE CMAKE_INSTALL_MANIFEST_FILES)
+  cmake_path(GET CMAKE_CURRENT_LIST_DIR PARENT_PATH root)
+  set(share "${CMAKE_INSTALL_PREFIX}/share/mergewise")
+  set(pending README.md)
+  set(whole_directories configs docs examples)
+  foreach(name IN LISTS whole_directories)
+    file(INSTALL "${root}/${name}" DESTINATION "${share}" PATTERN __pycache__ EXCLUDE)
+    file(GLOB_RECURSE pages RELATIVE "${root}" "${root}/${name}/*.md")
+    list(APPEND pending ${pages})
+  endforeach()
+
+  set(visited "")
+  while(pending)
+    list(POP_FRONT pending name)
+    if(name IN_LIST visited)
+      continue()
+    endif()
+    list(APPEND visited "${name}")
+    string(REGEX MATCH "^[^/]+" top "${name}")
+    if(NOT top IN_LIST whole_directories)
+      cmake_path(GET name PARENT_PATH directory)
+      file(INSTALL "${root}/${name}" DESTINATION "${share}/${directory}")
+    endif()
+    if(name MATCHES "\\.md$")
+      mergewise_linked_files(linked "${root}" "${name}")
+      list(APPEND pending ${linked})
+    endif()
+  endwhile()
+endblock()
+
+cmake_policy(POP)
