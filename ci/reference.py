@@ -8,7 +8,8 @@ A generated part stands between `<!-- ci/reference.py: KIND ARGUMENT... -->` and
 is written by hand. --check changes nothing. It prints what is out of date, and then exits with 1.
 
 A line `<!-- site: KIND ARGUMENT... -->` stands for a part that only the site has, such as the help of every command.
---site prints a page with these parts, and ci/site_pages.py calls it.
+--site prints a page with these parts, and ci/site_pages.py calls it. Most readers have no site, so the paragraph
+before such a line must name the command or the schema that has the same content.
 
 In a schema, each object with a `title` gets a table, and each of its keys needs a `description`. These keywords are our
 own: x-values replaces the words for a type, x-meanings explains the values of an enum, x-example is a line of YAML,
@@ -109,7 +110,7 @@ def options(kind: str) -> str:
             row = (f"`{option['name']}`", f"`{option['default']}`", others, option["summary"])
             owners.setdefault(row, []).append(entry["id"])
     return table(
-        ["of", "option", "default", "other words", "meaning"],
+        ["applies to", "option", "default", "other values", "meaning"],
         (["all" if len(names) == len(listed()[kind]) else quoted(names), *row] for row, names in owners.items()),
     )
 
@@ -243,10 +244,6 @@ def file_format(name: str, *placed: str) -> str:
     return "\n\n".join(filter(None, texts))
 
 
-def file_section(name: str, *heading: str) -> str:
-    return f"## {' '.join(heading)}\n\n{file_format(name)}"
-
-
 def file_part(name: str, title: str) -> str:
     """The description and the table of one part of a schema."""
     (part,) = (part for part in titled_below(schema(name)) if part["title"] == title)
@@ -293,7 +290,6 @@ KINDS: dict[str, Callable[..., str]] = {
         ids,
         options,
         file_format,
-        file_section,
         file_part,
         config_keys,
         config_readers,

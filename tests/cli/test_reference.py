@@ -57,6 +57,15 @@ def test_every_schema_is_valid_and_on_a_page() -> None:
         assert f"(../schema/{name}.schema.json)" in pages, name
 
 
+def test_a_page_says_where_to_find_each_part_that_only_the_site_has() -> None:
+    pages = "\n".join(page.read_text() for page in ROOT.glob("docs/reference/*.md"))
+    parts = re.findall(r"(?m)^((?:.+\n)+)\n<!-- site: (\w+) (\S+)", pages)
+    assert len(parts) == pages.count("<!-- site: ") > 0
+    sources = {"commands": "`mergewise help COMMAND`", "variables": "(../schema/environment.schema.json)"}
+    for paragraph, kind, argument in parts:
+        assert sources.get(kind, f"(../schema/{argument}.schema.json)") in paragraph, (kind, argument)
+
+
 def key_names(node: object) -> Iterator[str]:
     """The names of all keys anywhere in a schema."""
     if isinstance(node, dict) and isinstance(node.get("properties"), dict):
