@@ -11,13 +11,14 @@ from mergewise_report import units
 from mergewise_report.lists import listed
 
 from mergewise_track import inference
-from mergewise_track.cases import printable, value_text
+from mergewise_track.cases import RUN, option_key, printable, value_text
 from mergewise_track.details import Details, buckets_by_plan, by_key
 from mergewise_track.differences import Difference
 from mergewise_track.software_changes import SoftwareChanges
 
 PLAN, LAYERS, COSTS, SOFTWARE = "plan", "layer times", "calibrated costs", "software and hosts"
-GRADIENTS = "gradient size"
+GRADIENTS, MODEL = "gradient size", "model"
+_MODELS_FACT = option_key(RUN, "models")
 _PINNED = "pinned costs (which were not measured)"
 _NEGLIGIBLE = 0.001  # This fraction of a loss is not worth a figure.
 _MIN_CHANGE = math.log(1.03)
@@ -122,11 +123,15 @@ def _amount_changes(old: dict[str, list[float]], new: dict[str, list[float]]) ->
 
 def _add_software(cause: Cause, software: SoftwareChanges, is_result: bool) -> None:
     """Only a result of `mergewise run` records enough to clear the software as a whole."""
-    if software.changed:
-        cause.add(SOFTWARE, software.changed)
+    models = [change for change in software.changed if isinstance(change, Difference) and change.key == _MODELS_FACT]
+    changed = [change for change in software.changed if change not in models]
+    if models:
+        cause.add(MODEL, models)
+    if changed:
+        cause.add(SOFTWARE, changed)
     if not is_result:
         cause.unchanged += map(printable, software.unchanged)
-    elif not (software.changed or software.not_recorded) and software.varying in ([], ["hosts"]):
+    elif not (changed or software.not_recorded) and software.varying in ([], ["hosts"]):
         cause.unchanged.append("software" if software.varying else SOFTWARE)
     cause.varying += map(printable, software.varying)
     cause.not_recorded += map(printable, software.not_recorded)

@@ -179,7 +179,7 @@ def test_slower_code_turns_the_jenkins_job_red(mergewise):
     assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
     repeat_first_night(mergewise, "--db", "speed.db")
     done = job(2, install("slow", forward_ms=100))
-    assert done.returncode == 1 and f"a step at {COMMIT[:-1]}2" in done.stdout, done.stderr
+    assert done.returncode == 1 and f"a sudden change at {COMMIT[:-1]}2" in done.stdout, done.stderr
     done = job(3, "false")
     assert done.returncode == 3 and "its job failed" in done.stdout, done.stderr
 

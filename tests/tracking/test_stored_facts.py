@@ -126,6 +126,13 @@ def test_a_slower_link_is_named_but_not_a_little_memory_or_what_an_older_result_
     assert listed_by(command, mergewise, old, new) == ["the run's machine.link_gbps: 200 -> 200 and 25"]
 
 
+def test_a_changed_model_is_not_blamed_on_the_software(mergewise):
+    runs = Path(__file__).parents[1] / "golden/toy_runs"
+    (case,) = json.loads(mergewise("compare", runs / "base", runs / "new", "--json").out)["cases"]
+    assert list(case["cause"]["changed"]) == ["layer times", "model"]
+    assert "software and hosts" in case["cause"]["unchanged"]
+
+
 def test_stored_facts_get_the_variables_that_their_release_left_out():
     steering = {"NCCL_TOPO_FILE": "a.xml", "NCCL_GRAPH_FILE": "b.xml", "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE": "50"}
     environment = {"settings": steering | {"NCCL_DEBUG_FILE": "log", "CUDA_MPS_PIPE_DIRECTORY": "pipes"}}

@@ -22,7 +22,11 @@ from mergewise_track.verdicts import Row
 COLLECTIVES_CARE = changepoints.Care(
     collectives.ALPHA_SHARE, least_alone=math.log(1.5), quorum=0.2, least_doubt=1.3, gross=math.log(2)
 )
-_CAUSES = {"step": "a step at {}", "drift": "a slow drift that began near {}", "relapse": "a gain was lost again at {}"}
+_CAUSES = {
+    "step": "a sudden change at {}",
+    "drift": "a slow drift that began near {}",
+    "relapse": "a gain was lost again at {}",
+}
 _NOISY = "too noisy, or too near the threshold: more entries may settle it"
 _FAR_FROM_ZERO_NS = 5e6  # Earlier releases stored hyperfine's times of 0 as a problem, and those may be this long.
 
