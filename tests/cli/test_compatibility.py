@@ -138,6 +138,44 @@ def test_verdicts_ordered_plans_and_run_ids_are_read_as_stored(program: Any, tmp
     assert "holds only runs that were added as launch-1" in " ".join(added.stdout.split()), added.stderr
 
 
+def test_rows_facts_and_split_plans_are_read_as_stored(program: Any, tmp_path: Path) -> None:
+    stored = Path(shutil.copytree(RESULTS / "70046147", tmp_path / "stored"))
+    then, now = result_of(stored), program.json("report", stored, "--format", "json")
+    assert (now["verdict"], now["facts"]) == (then["verdict"], then["facts"])
+    table, page = program.run("report", stored, "--format", "table").stdout, page_of(stored / "result.json")
+    assert all(f"\n{row['label']} " in table and row["label"] in page for row in then["verdict"]["rows"])
+    option = f"file={stored / 'plan.json'}"
+    (profile,) = then["profiles"].values()
+    (tmp_path / "profile.json").write_text(json.dumps(profile))
+    read = program.json(
+        "plan", "--profile", tmp_path / "profile.json", "--strategy", "plan", "--option", option, "--json"
+    )
+    saved = json.loads((stored / "plan.json").read_text())
+    assert all(read[key] == saved[key] for key in ("tensors", "groups", "sends", "iteration_ns"))
+    exported = json.loads((stored / "history.json").read_text())
+    assert program.run("history", "import", stored / "history.json", "--db", tmp_path / "new.db").returncode == 0
+    for database in (stored / "history.db", tmp_path / "new.db"):
+        assert program.json("history", "export", "--db", database) == exported
+
+
+@pytest.mark.slow
+def test_todays_standard_continues_the_series_that_it_had_without_16_bit_weights(program: Any, tmp_path: Path) -> None:
+    stored = Path(shutil.copytree(RESULTS / "70046147", tmp_path / "stored"))
+    flags = ("--model", stored / "model.yaml", "--comm-ratio", 1.5, "--samples", 1, "--out", tmp_path / "out")
+    night = program.json("run", "standard", *flags, "--json")
+    # Another machine would have series of its own.
+    then = result_of(stored)
+    night |= {key: then[key] for key in ("environment", "setup", "facts")}
+    (tmp_path / "night.json").write_text(json.dumps(night))
+    history = ("--db", stored / "history.db")
+    before = program.json("history", "export", *history)["series"]
+    assert program.run("history", "add", tmp_path / "night.json", "--label", "night2", *history).returncode == 0
+    after = program.json("history", "export", *history)["series"]
+    added = [series["name"] for series in after if series not in before]
+    assert len(after) == len(before) + 2 == len(night["cases"])
+    assert len(added) == 2 and all("param_dtype=bf16" in name for name in added)
+
+
 def without_rows(verdict: dict[str, Any]) -> dict[str, Any]:
     """Later releases add keys, and may add up a mean in another order."""
     kept = {key: verdict[key] for key in ("basis", "launches", "rankings", "scores", "headlines")}
