@@ -53,7 +53,7 @@ ADVISING = [*ANALYSIS, *ADVISED_CODE, "*/test_measuring_commands.py"]
 
 # The first pattern that matches a path decides. A path that none matches concerns everything.
 RULES: dict[str, list[str]] = {
-    "*.md": ["ci/tests/test_site.py"],
+    "*.md": ["ci/tests/test_site.py", "ci/tests/test_installed_manual.py"],
     "*.clang-*": ["ci/tests/test_lint.py"],
     "mypy.ini": ["ci/tests/test_lint.py"],
     "ruff.toml": ["ci/tests/test_lint.py"],
