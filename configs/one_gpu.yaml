@@ -2,7 +2,7 @@
 # Runs real GEMMs on one GPU that acts as one of 8 ranks, to measure how much communication slows down overlapped compute.
 # It needs no second GPU. quickstart.yaml explains the keys that are not about GPUs.
 name: one_gpu
-description: Runs real GEMMs on one GPU that stands for 8 ranks.
+description: Runs real GEMMs on one GPU that emulates a job of 8 ranks.
 workloads:
   - {model: resnet50, batch: 64}
   # A slow GPU such as the T4 hides all communication of that job. For this one, the run chooses a batch that cannot.

@@ -217,7 +217,7 @@ std::string bound_label(const CaseRecord& record) {
 
 std::string bound_line(std::optional<Nanoseconds> bound_ns, const std::string& compressor) {
   if (!bound_ns) return "";
-  return fmt::format("Bound: no schedule {} is predicted below {}.\n",
+  return fmt::format("Bound: no schedule {} is predicted to give a step below {}.\n",
                      compressor == "none" ? "of uncompressed all-reduces" : "with " + compressor,
                      *bound_ns < 1e7 ? human_time(*bound_ns) : fixed(*bound_ns / 1e6, 1) + " ms");
 }

@@ -71,14 +71,14 @@ std::vector<OptionSpec> Ddp::do_options() const {
       {.name = "first_cap_bytes",
        .kind = OptionKind::kInteger,
        .summary = "the first bucket's cap; if it is absent or auto, a given cap_bytes "
-                  "applies instead; older PyTorch: always 1048576",
+                  "applies instead; set 1048576 to match older PyTorch, whose first cap is fixed",
        .default_value = kMebibyte,
        .choices = {"auto"},
        .follows = "cap_bytes"},
       {.name = "caps",
        .kind = OptionKind::kSizes,
        .summary = "a cap for each bucket in MiB, as bucket_cap_mb_list: 1,4.5,25; the last "
-                  "repeats; overrides the other two",
+                  "repeats; overrides cap_bytes and first_cap_bytes",
        .default_value = std::string("none"),
        .choices = {"none"}},
       {.name = kFindUnused,

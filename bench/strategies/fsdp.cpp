@@ -63,8 +63,9 @@ std::vector<OptionSpec> fsdp2_options() {
        .minimum = 1,
        .maximum = 1 << 20,
        .choices = {"all"}},
-      detail::dtype_option(detail::kParamDtype,
-                           "the type of the gathered parameters; auto: the arithmetic's"),
+      detail::dtype_option(
+          detail::kParamDtype,
+          "the type of the gathered parameters; auto: the type in which the layers compute"),
       detail::dtype_option(kReduceDtype, "the type of the reduction; auto: the gradients'"),
       word_option(kCheckpointing,
                   "true: each block repeats its forward pass, and saves only its input",

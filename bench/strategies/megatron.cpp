@@ -52,9 +52,10 @@ std::vector<OptionSpec> Megatron::do_options() const {
        .summary = "true: the distributed optimizer pads buckets to multiples of 65536 elements",
        .default_value = std::string("false"),
        .choices = {"false", "true"}},
-      detail::dtype_option(detail::kParamDtype,
-                           "the type that the distributed optimizer gathers; "
-                           "auto: the arithmetic's, or else the gradients'")};
+      detail::dtype_option(
+          detail::kParamDtype,
+          "the type that the distributed optimizer gathers; "
+          "auto: the type in which the layers compute, or else the gradients' type")};
 }
 
 // The default is dropped, so that the stored options match those of results without this option.

@@ -16,7 +16,7 @@ class Robust final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "robust"; }
   [[nodiscard]] std::string do_summary() const override {
-    return "within 1 % of the optimum, and loses little if the costs are higher than planned";
+    return "within 1 % of the optimum, and loses little if collectives are slower than expected";
   }
   [[nodiscard]] MergePlan do_plan(const Task& task) const override;
 };

@@ -15,7 +15,9 @@ namespace mergewise::detail {
 [[nodiscard]] inline OptionSpec costs_option() {
   return {.name = "costs",
           .kind = OptionKind::kWord,
-          .summary = "with measured costs: decide by a robustly fitted line, or by the table",
+          .summary =
+              "fit: use a line fitted to the measured collective times; table: use those times "
+              "directly",
           .default_value = std::string("fit"),
           .choices = {"fit", "table"}};
 }

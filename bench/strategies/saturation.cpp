@@ -41,8 +41,9 @@ Bytes saturating_size(const TimeModel& model) {
 std::vector<OptionSpec> Saturation::do_options() const {
   return {{.name = "cap_bytes",
            .kind = OptionKind::kInteger,
-           .summary = "a bucket is closed before a tensor that would exceed this many bytes; auto: "
-                      "where latency is a tenth of the time, from 10 to 500 MiB",
+           .summary =
+               "a bucket is closed before a tensor that would exceed this many bytes; auto: "
+               "the size at which latency is a tenth of the all-reduce time, from 10 to 500 MiB",
            .default_value = std::string("auto"),
            .choices = {"auto"}}};
 }

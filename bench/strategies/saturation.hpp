@@ -16,7 +16,7 @@ class Saturation final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "saturation"; }
   [[nodiscard]] std::string do_summary() const override {
-    return "PyTorch's compiler: buckets up to the size at which latency is a tenth of the time";
+    return "PyTorch's compiler: buckets grow until latency is a tenth of their all-reduce time";
   }
   [[nodiscard]] std::vector<OptionSpec> do_options() const override;
   [[nodiscard]] MergePlan do_plan(const Task& task) const override;

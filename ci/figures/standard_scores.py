@@ -12,9 +12,9 @@ BASELINE = "DDP's default"
 COMPRESSORS = {"topk": "top-k", "dgc": "DGC"}
 # The README has only these rows. Each says what its strategy does.
 MAIN_ROWS = {
-    "fsdp param_dtype=bf16": "FSDP2 with bf16 weights, full prefetching and `reshard_after_forward=False`",
+    "fsdp param_dtype=bf16": "FSDP2 with bf16 weights, all layers prefetched, and `reshard_after_forward=False`",
     "megatron param_dtype=bf16": "Megatron with bf16 weights, its distributed optimizer and `--overlap-param-gather`",
-    "fsdp": "FSDP2 with fp32 weights, full prefetching and `reshard_after_forward=False`",
+    "fsdp": "FSDP2 with fp32 weights, all layers prefetched, and `reshard_after_forward=False`",
     "megatron": "Megatron with fp32 weights, its distributed optimizer and `--overlap-param-gather`",
     "deferred_gather": "Ours: finishes some all-reduces during the next forward pass",
     "optimal": "Ours: the DDP buckets that our performance model predicts to be fastest",

@@ -148,7 +148,7 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
   if (!run.needed_ns || !run.fitting_cases)
     return "unknown, since only a run measures GEMMs on a CPU";
   const std::string text = fmt::format(
-      "{} {}; all need about {}, assuming {}{}",
+      "{} {}; together they need about {}, assuming {}{}",
       run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", *run.fitting_cases),
       counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
       settings.real_compute ? "the layer times of " + config.compute.accelerator + " and " : "",
