@@ -59,6 +59,10 @@ if(mergewise_cuda)
   if(CMAKE_CUDA_COMPILER_VERSION VERSION_LESS 13)
     string(APPEND CMAKE_CUDA_FLAGS " -Wno-deprecated-gpu-targets")  # From 12.8 on, nvcc warns of sm_70.
   endif()
+  # Debian 12's CMake 3.25.1 fails unless this target exists, but CUDA 12.9 dropped its library. We do not link it.
+  if(CMAKE_VERSION VERSION_LESS 3.26 AND NOT TARGET CUDA::nvToolsExt)
+    add_library(CUDA::nvToolsExt INTERFACE IMPORTED)
+  endif()
   find_package(CUDAToolkit)  # the libraries that come with it, as CUDA::cublas
   if(NOT TARGET CUDA::cublas OR NOT TARGET CUDA::cudart_static)
     set(mergewise_cuda OFF)
