@@ -17,7 +17,7 @@ def models(make_config: Any, count: int, backward_ms: float) -> list[dict[str, s
     return [{"file": f"net{index}.model.yaml"} for index in range(count)]
 
 
-def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
+def test_several_models_end_with_a_table_and_a_list_for_each_compressor(
     program: Any, make_config: Any, tmp_path: Path
 ) -> None:
     config = make_config(
@@ -40,7 +40,10 @@ def test_several_models_end_with_a_table_and_a_sentence_for_each_compressor(
     dense, compressed = result["conclusion"]
     assert compressed["compression_text"] in between and "net1" in compressed["compression_text"]
     for conclusion in (dense, compressed):
-        assert conclusion["text"] in between
+        leader = cases[conclusion["winners"][0]]["strategy"] if conclusion["winners"] else None
+        heading = conclusion["text"].partition(",")[0]
+        listed = re.search(rf"{heading}, over 2 jobs, against DDP's default.*:\n  {leader} ", between)
+        assert listed if leader else conclusion["text"] in between
         for gain in (job["over_ddp"] for job in conclusion["jobs"]):
             fastest, ddp = (cases[gain[key]]["summary"]["median_ns"] for key in ("case", "against"))
             assert sum(gain["parts_ns"].values()) == pytest.approx(ddp - fastest, abs=1)
@@ -63,10 +66,11 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
     text, page, result = done.stdout, page_of(tmp_path / "result.json"), result_of(tmp_path)
     conditions = "Compute: simulated (the layers only wait). Link: emulated"
     winner, advice = result["conclusion"][0]["text"], result["advice"]["headline"]
-    assert text.index(conditions) < text.index("vs DDP") < text.index(winner) < text.index(f"Advice: {advice}")
+    assert text.index(conditions) < text.index("vs DDP") < text.index("\nhidden: ") < text.index(f"Advice: {advice}")
     assert text.count("step [95 %]") == 1 and "against default" not in text and "samples/s" not in text + page
     name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
     assert f"`{name}` is at -{gain}" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
+    assert re.search(rf"(?m)^  {name} +[\d.]+ ms +-{gain}  ties for first place", text.partition("Advice:")[0])
     parts = (
         conditions,
         f"Without compression, {name} ties for first place",
