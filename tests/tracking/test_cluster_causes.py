@@ -36,7 +36,7 @@ def add_nights(mergewise, pairs, factor, first=0):
 def test_a_slower_fabric_is_not_blamed_on_rotating_hosts(mergewise):
     add_nights(mergewise, [pair for pair in PAIRS if "5" not in pair], 1)
     done = add_nights(mergewise, ["46", "78", "23"], 1.3, 8)
-    assert done.code == 1 and "a sudden change at d8: fix it" in done.out
+    assert done.code == 1 and "a step at d8: fix it" in done.out
     for text in (done.out, Path("page.html").read_text()):
         assert "from the fast: hosts." in text and "Changed software" not in text and "No change" not in text
 

@@ -113,7 +113,7 @@ def test_every_recipe_says_what_it_detects_and_has_a_test():
         assert " Detects: " in recipe.read_text() and f'run("{recipe.name}"' in "".join(
             Path(__file__).read_text().split()
         )
-        assert f"({recipe.name})" in (RECIPES / "README.md").read_text()
+        assert f"(../examples/ci/{recipe.name})" in (ROOT / "docs/tracking.md").read_text()
 
 
 @pytest.mark.slow
@@ -179,7 +179,7 @@ def test_slower_code_turns_the_jenkins_job_red(mergewise):
     assert done.returncode == 3 and "1 of the 8 entries" in done.stdout, done.stderr
     repeat_first_night(mergewise, "--db", "speed.db")
     done = job(2, install("slow", forward_ms=100))
-    assert done.returncode == 1 and f"a sudden change at {COMMIT[:-1]}2" in done.stdout, done.stderr
+    assert done.returncode == 1 and f"a step at {COMMIT[:-1]}2" in done.stdout, done.stderr
     done = job(3, "false")
     assert done.returncode == 3 and "its job failed" in done.stdout, done.stderr
 

@@ -23,7 +23,7 @@ COLLECTIVES_CARE = changepoints.Care(
     collectives.ALPHA_SHARE, least_alone=math.log(1.5), quorum=0.2, least_doubt=1.3, gross=math.log(2)
 )
 _CAUSES = {
-    "step": "a sudden change at {}",
+    "step": "a step at {}",
     "drift": "a slow drift that began near {}",
     "relapse": "a gain was lost again at {}",
 }
