@@ -13,7 +13,7 @@ def empty_folder(tmp_path, monkeypatch):
 def test_all_are_listed_with_their_command(program):
     listed = {entry["id"]: entry["summary"] for entry in program.json("list", "configs", "--format", "json")["configs"]}
     assert set(listed) == {file.stem for file in ROOT.glob("configs/*.yaml")}
-    assert listed["quickstart"] == "run, simulate: Copy it to write your own config. Its comments explain the keys."
+    assert listed["quickstart"] == "run, simulate: A template for your own config. Its comments explain the keys."
     assert listed["break_even"].startswith("simulate: ")
 
 

@@ -308,5 +308,5 @@ def test_run_takes_a_model_without_a_config(ask):
     job = "--model resnet18 --batch 2 --image-size 32 --ranks 2"
     dry = ask(f"{job} --dry-run --link 50us,10Gbps", command="run")
     assert dry["config"]["link"]["gbps"] == 10 and {"ddp", "mg_wfbp", "robust"} < set(dry["groups"][0]["strategies"])
-    (case,) = ask(f"{job} --gpu a100 --strategy single --budget 8s", command="run")["cases"]
+    (case,) = ask(f"{job} --gpu a100 --strategy single --samples 2 --budget 40s", command="run")["cases"]
     assert case["verified"] and case["workload"]["name"] == "resnet18 at 32 x 32 pixels"

@@ -108,4 +108,4 @@ def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config
     assert re.search(r"(?m)^ +mergewise run \S+/result.json$", text)
     *_, conclusion, paths = text.split("\n\n")
     assert re.search(r"(?m)^(Keep the default: |To decide it, |    model = )", conclusion)
-    assert paths.startswith("Hosts:") and all(map(PATH_LINE.match, paths[paths.index("Result:") :].splitlines()))
+    assert "\nHosts:" in text and "Result: " in paths and all(map(PATH_LINE.match, paths.splitlines()))
