@@ -55,7 +55,7 @@ std::string section_text(const ListSection& section) {
   for (const std::string& note : section.notes) {
     if (!note.empty()) text += fit_to_terminal(note + "\n");
   }
-  return text.empty() ? "" : text + "\n";
+  return text;
 }
 
 // Turns the headline of one compressor into a section.
@@ -233,9 +233,10 @@ std::string closing_list(std::span<const CaseRecord> cases, const StrategyVerdic
     std::ranges::move(section.items, std::back_inserter(sections.back().items));
     std::ranges::move(section.notes, std::back_inserter(sections.back().notes));
   }
-  std::string text;
-  for (const ListSection& section : sections) text += section_text(section);
-  return text;
+  std::vector<std::string> texts;
+  std::ranges::transform(sections, std::back_inserter(texts), section_text);
+  std::erase(texts, "");
+  return join(texts, "\n");
 }
 
 }  // namespace mergewise

@@ -10,7 +10,7 @@
 namespace mergewise {
 
 /// Lists the fastest strategy, the fastest ones that ask less of a training loop, and what
-/// compression adds. The text ends with an empty line, or is "" if nothing was compared.
+/// compression adds. The text is "" if nothing was compared.
 [[nodiscard]] std::string closing_list(std::span<const CaseRecord> cases,
                                        const StrategyVerdict& verdict);
 

@@ -177,9 +177,15 @@ std::string terms_legend(std::span<const CaseRecord> cases, const StrategyVerdic
   }
   if (std::ranges::any_of(verdict.rows, [](const CaseRow& row) { return row.hidden.has_value(); }))
     text += "hidden: the share of the communication that overlaps with compute.\n";
-  if (verdict.launches == 1)
+  if (verdict.launches == 1 && verdict.jobs == 1)
     text += "cost of comm.: the step time minus the time of a step without communication.\n";
   return as_line(fit_to_terminal(text));
+}
+
+std::string ending_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                        const std::string& warnings) {
+  return terms_legend(cases, verdict) +
+         as_line(closing_list(cases, verdict) + fit_to_terminal(warnings));
 }
 
 }  // namespace
@@ -190,8 +196,7 @@ std::string run_tables(std::span<const CaseRecord> cases, const StrategyVerdict&
 
 std::string run_summary(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   return (verdict.jobs == 1 ? "" : tables_of_several_jobs(cases, verdict)) +
-         terms_legend(cases, verdict) + closing_list(cases, verdict) +
-         as_line(fit_to_terminal(finding_warnings(cases) + doubts_on_times(cases, verdict)));
+         ending_text(cases, verdict, finding_warnings(cases) + doubts_on_times(cases, verdict));
 }
 
 std::string pooled_summary(std::span<const std::span<const CaseRecord>> launches,
@@ -207,8 +212,7 @@ std::string pooled_summary(std::span<const std::span<const CaseRecord>> launches
                                   launches.size())) +
          (verdict.jobs == 1 ? pooled_job_table(cases, verdict)
                             : tables_of_several_jobs(cases, verdict) + slowed_links_line(verdict)) +
-         terms_legend(cases, verdict) + closing_list(cases, verdict) +
-         as_line(fit_to_terminal(warnings));
+         ending_text(cases, verdict, warnings);
 }
 
 }  // namespace mergewise

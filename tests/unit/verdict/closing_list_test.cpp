@@ -39,7 +39,6 @@ With lossy compression, against DDP's default without compression (200.0 ms per 
   omgs with topk  120.0 ms  -40.0 %  is the fastest with this compressor
   ddp with topk   160.0 ms  -20.0 %  has DDP's default buckets
   ddp with int8   200.0 ms   +0.0 %  has DDP's default buckets, and its change is not measurable
-
 )");
 }
 
