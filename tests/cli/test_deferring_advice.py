@@ -133,7 +133,7 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
     job = write_model(2) + " --samples 10"
     text, setting = ask(program, f"{job} --strategy ddp,deferred_gather", "run")
     assert not offers(setting)["predicted"] and not setting["code"]
-    assert "is the fastest; needs the experimental defer_updates" in text and "ot for DDP" not in text
+    assert "is the fastest; needs the experimental defer_updates" in text and "not for ddp" not in text.lower()
     assert "was compared with no other buckets that DDP can run" in text
     assert (
         plan_named_in(text).items()

@@ -73,7 +73,7 @@ TEST_F(ClosingList, NoTableDeniesDdpWhatDeferUpdatesRuns) {
     add("deferred_gather", 2, 150).needs = PlanNeeds::kOtherRuntime;
   }
   for (const std::string& text : {ranking(cases), summary_of_run(cases)})
-    EXPECT_THAT(text, AllOf(HasSubstr("needs defer_updates"), Not(HasSubstr("ot for DDP"))));
+    EXPECT_THAT(text, AllOf(HasSubstr("needs defer_updates"), Not(HasSubstr("for DDP"))));
 }
 
 }  // namespace
