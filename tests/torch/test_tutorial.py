@@ -58,7 +58,8 @@ def test_the_tutorial_with_less_to_measure(tmp_path):
     demo = substituted((ROOT / "configs/demo.yaml").read_text(), SHORTER_DEMO)
     (tmp_path / "demo.yaml").write_text(demo)
     table = follow(substituted(tutorial_page.PAGE.read_text(), SHORTER_PAGE), tmp_path)
-    assert re.search(r"Do not trust these times: (\d+) of \1 cases got only 2 samples", table.partition("\nstrategy")[2])
+    ending = table.partition("\nstrategy")[2]
+    assert re.search(r"Do not trust these times: (\d+) of \1 cases got only 2 samples", ending)
 
 
 @pytest.mark.nightly
