@@ -83,7 +83,9 @@ def preempted(directory, resumes):
     trainer, _ = new_trainer(directory / "False", enable_jit_checkpoint=True, save_steps=1000)
     (saver,) = (hook for hook in trainer.callback_handler.callbacks if isinstance(hook, JITCheckpointCallback))
     trainer.add_callback(Preempt())
-    trainer.train()
+    # In Transformers, all ranks race to remove one marker of the checkpoint, and the loser raises.
+    with mock.patch("os.remove", lambda path: Path(path).unlink(missing_ok=True)):
+        trainer.train()
     torch.distributed.barrier()
     return with_trainer(directory, True)
 
