@@ -42,6 +42,7 @@ WORTH_PRECOMPILING = 3  # from so many users on
 OTHERS_WARNINGS = ["-Wno-unknown-warning-option", "-Wno-deprecated-declarations", "-Wno-c2y-extensions"]
 # A string that is made from a literal number, character or null pointer: all that bugprone-string-constructor judges.
 STRING_OF_LITERAL = re.compile(r"""\bstring(_view)?( \w+)?[({](\s*(-?\d|'|nullptr)|("[^"]*"|[^;()"]*),\s*-?\d+\s*[)}])""")
+CUDA_HEADER = re.compile(r"cuda|cublas|cudnn|cupti|nccl")
 # What clang-tidy says beside its findings.
 NOISE = re.compile(r"^\d+ (warning|error)s? |^Suppressed |^Use -header-filter|^Error while processing|^$")
 
@@ -183,32 +184,51 @@ def string_jobs(tool):
             yield partial(checked, [file], command, identity=identity)
 
 
-def header_jobs():
+def cuda_flags() -> list[str]:
+    """Returns the flags that find the CUDA toolkit's headers, which the preset lacks, or none without a toolkit."""
+    names = [os.environ["CUDACXX"]] if os.environ.get("CUDACXX") else ["nvcc", "/usr/local/cuda/bin/nvcc"]
+    for nvcc in filter(None, map(shutil.which, names)):
+        toolkit = Path(nvcc).resolve().parent.parent
+        # A conda environment also has other libraries, which must not replace the system's.
+        return [f"-idirafter{path}" for path in (toolkit / "include", *sorted(toolkit.glob("targets/*/include")))]
+    return []
+
+
+def needs_cuda(header: Path) -> bool:
+    return any(map(CUDA_HEADER.match, others_includes(header)))
+
+
+def header_jobs(headers, cuda):
     """A header is compiled as the sources of its folder are (or, in a folder without any, as some source is)."""
     commands = compile_commands()
     compiler = commands[0][1][0]
     identity = tool_version(compiler)
     alike = defaultdict(list)
-    for folder in FOLDERS:
-        for header in sorted((ROOT / folder).rglob("*.hpp")):
-            words = max(commands, key=lambda item: len(os.path.commonpath([item[0].parent, header])))[1]
-            alike[language_flags(words), tuple(sorted(others_includes(header) & HEAVY))].append((header, words))
-    for (flags, heavy), headers in alike.items():
+    for header in headers:
+        words = max(commands, key=lambda item: len(os.path.commonpath([item[0].parent, header])))[1]
+        if needs_cuda(header):
+            words = [*words, *cuda]
+        alike[language_flags(words), tuple(sorted(others_includes(header) & HEAVY))].append((header, words))
+    for (flags, heavy), users in alike.items():
         # All of these include what is precompiled for them, so that it can hide no missing include.
-        shortcut = Precompiled(compiler, flags, heavy) if heavy and len(headers) >= WORTH_PRECOMPILING else list
-        for header, words in headers:
+        shortcut = Precompiled(compiler, flags, heavy) if heavy and len(users) >= WORTH_PRECOMPILING else list
+        for header, words in users:
             name = header.relative_to(ROOT).as_posix()
             command = [*words, "-fsyntax-only", "-x", "c++", "-"]
             yield partial(checked, [header], command, f'#include "{name}"\n', identity, shortcut)
 
 
 def main(arguments):
+    unchecked = []
     if arguments[:1] == ["tidy"] and len(arguments) in (2, 3):
         jobs = list(tidy_jobs(arguments[-1]))
         if len(arguments) == 3:
             jobs += string_jobs(arguments[1])
     elif arguments == ["headers"]:
-        jobs = list(header_jobs())
+        headers = [header for folder in FOLDERS for header in sorted((ROOT / folder).rglob("*.hpp"))]
+        cuda = cuda_flags()
+        unchecked = [] if cuda else list(filter(needs_cuda, headers))
+        jobs = list(header_jobs([header for header in headers if header not in unchecked], cuda))
     else:
         print("usage: check_cpp.py tidy TOOL [QUICKER_TOOL] | headers", file=sys.stderr)
         return 2
@@ -223,6 +243,9 @@ def main(arguments):
             if output and output not in said:
                 said.add(output)
                 print(output, flush=True)
+    if unchecked and not failures:
+        print(f"no faults, but {len(unchecked)} of the headers need nvcc: run ci/with_cuda.sh ci/lint.sh", file=sys.stderr)
+        return 3
     return 1 if failures else 0
 
 

@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {name: lint, command: ci/lint.sh} # This includes the part `headers`.
+          - {name: lint, command: ci/with_cuda.sh ci/lint.sh} # This includes the part `headers`.
           - {name: cpu, command: ci/test.sh}
           # This job repeats the first tier for the tests of NVTX, and checks the gate's list.
           - {name: cpu with CUDA, command: ci/with_cuda.sh ci/test.sh cpu sample}

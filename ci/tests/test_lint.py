@@ -98,6 +98,24 @@ def test_what_is_precompiled_for_some_headers_hides_no_missing_include_of_anothe
     assert {line.split(":")[0] for line in done.stdout.splitlines() if "error:" in line} == {"bench/core/c.hpp"}
 
 
+def test_cuda_headers_are_checked_with_the_toolkit_or_reported_as_unchecked(repository, monkeypatch, tmp_path):
+    repository.write("bench/core/gpu.hpp", "#include <cuda_of_this_test.h>\nStream first();\n")
+    toolkit = tmp_path / "toolkit"
+    monkeypatch.setenv("CUDACXX", str(toolkit / "bin/nvcc"))
+    monkeypatch.delenv("CI", raising=False)
+    done = repository.lint("headers")
+    assert done.returncode == 0 and "NOT CHECKED" in done.stdout and "1 of the headers need nvcc" in done.stderr
+    monkeypatch.setenv("CI", "true")
+    assert repository.lint("headers").returncode == 1
+
+    for name in ("bin", "targets/linux/include"):
+        (toolkit / name).mkdir(parents=True)
+    (toolkit / "bin/nvcc").touch(0o755)
+    (toolkit / "targets/linux/include/cuda_of_this_test.h").write_text("struct Stream;\n")
+    done = repository.lint("headers")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def test_size_is_said_but_does_not_fail(repository):
     repository.write("bench/core/long.hpp", f"// {SPDX}\n" + "// line\n" * 400)
     done = repository.lint("size")

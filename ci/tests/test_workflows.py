@@ -26,7 +26,7 @@ def parts_after(prefix):
 
 def test_a_pull_request_runs_both_tiers_and_all_of_lint():
     second_tier = re.search(r"(?m)^extended=\((.*)\)", (SOURCE / "ci/test.sh").read_text())[1].split()
-    assert {"ci/test.sh", "ci/lint.sh"} <= set(COMMANDS)
+    assert {"ci/test.sh", "ci/with_cuda.sh ci/lint.sh"} <= set(COMMANDS)
     assert set(second_tier) - parts_after("ci/test.sh") == {"headers"}
 
 
