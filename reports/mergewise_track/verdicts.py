@@ -199,7 +199,10 @@ class Comparison:
         """The sentences of the headline."""
         words = ("No regression", "Regression") if self.threshold is not None else ("No difference", "Difference")
         first = words[code] if (code := self.exit_code) < 2 else "Inconclusive" if self.decided else "Nothing decided"
-        counts = ", ".join(f"{count} {verdict}" for verdict, count in self.counts.items())
+        counts = ", ".join(
+            f"{count} {'differ' if verdict == 'differs' and count > 1 else verdict}"
+            for verdict, count in self.counts.items()
+        )
         weak = self.low_power if code == 0 else []
         blind = f"A case that became twice as slow could have been missed: {listed(weak, 1)}." * bool(weak)
         return list(
