@@ -67,7 +67,7 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
   RunConfig config = measuring_config(arguments.model, {workload_of(arguments.model).value()},
                                       arguments.device, arguments.link);
   config.name = "recommend";
-  config.source = "mergewise recommend";
+  config.source = "command line";
   for (const std::string& id : strategy_ids()) {
     // No call gives DDP the plan of `priority`, and `defer_updates` takes no compressor.
     const bool defers = id == kDeferredGatherStrategy && arguments.compressors.empty();

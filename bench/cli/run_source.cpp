@@ -122,7 +122,7 @@ RunSource from_flags(const RunArguments& arguments) {
       measuring_config(arguments.model, std::move(workloads),
                        arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
   config.name = name_with_models("", model_words(arguments));
-  config.source = "mergewise run";
+  config.source = "command line";
   config.strategies = strategies_named({"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal",
                                         "robust", "priority", "deferred_gather"},
                                        vocabulary());

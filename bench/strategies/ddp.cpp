@@ -70,8 +70,9 @@ std::vector<OptionSpec> Ddp::do_options() const {
        .choices = {}},
       {.name = "first_cap_bytes",
        .kind = OptionKind::kInteger,
-       .summary = "the first bucket's cap; if it is absent or auto, a given cap_bytes "
-                  "applies instead; set 1048576 to match older PyTorch, whose first cap is fixed",
+       .summary =
+           "the first bucket's cap; if you set only cap_bytes, or set this to auto, cap_bytes "
+           "also caps the first bucket; older PyTorch always caps it at 1048576",
        .default_value = kMebibyte,
        .choices = {"auto"},
        .follows = "cap_bytes"},

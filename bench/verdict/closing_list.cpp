@@ -138,7 +138,10 @@ class SectionWriter {
     for (const std::size_t index : std::span(headline_.leaders).subspan(1))
       others.push_back(verdict_.rows[index].label);
     const std::string names = join_with_and(others, kMaxNamedTies);
-    if (headline_.standing == Standing::kTie) return "ties for first place with " + names;
+    if (headline_.standing == Standing::kTie) {
+      return names_compressor() ? "ties with " + names + " as the fastest with this compressor"
+                                : "ties for first place with " + names;
+    }
     return fmt::format("is too noisy to rank against {}, so measure more {}", names,
                        verdict_.launches > 1 ? "launches" : "iterations on an idle machine");
   }

@@ -102,9 +102,9 @@ std::string links_table(const CheckRecord& record) {
   }
   std::vector<std::string> header{"host", "latency", both_ways ? "each way at once" : "sends"};
   if (!both_ways) header.emplace_back("receives");
-  return fmt::format("Links of {}: each host's median (and minimum) in Gbit/s\n{}",
-                     count_text(record.links.size() / (both_ways ? 1 : 2), "pair"),
-                     format_table(header, rows));
+  return fmt::format(
+      "Links of {} of hosts: each host's median (and minimum) bandwidth in Gbit/s\n{}",
+      count_text(record.links.size() / (both_ways ? 1 : 2), "pair"), format_table(header, rows));
 }
 
 std::string transport_line(const CheckRecord& record) {

@@ -152,9 +152,9 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
       run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", *run.fitting_cases),
       counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
       settings.real_compute ? "the layer times of " + config.compute.accelerator + " and " : "",
-      config.link
-          ? "the emulated link"
-          : fmt::format("{} Gbit/s where no profile gives the link", assumed_gbps(settings)));
+      config.link ? "the emulated link"
+                  : fmt::format("{} Gbit/s for a network that is not yet measured",
+                                assumed_gbps(settings)));
   return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";
 }
 

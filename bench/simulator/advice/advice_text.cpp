@@ -80,7 +80,7 @@ std::string setting_text(const json& setting, AdviceLength length = AdviceLength
   const std::string doubt = setting.at("doubt");
   const std::vector<std::string> notes = setting.at("notes");
   if (length == AdviceLength::kBrief || setting.at("candidates").empty())
-    return paragraph({"Advice:", headline, join(notes, " "), doubt}) + action_text(setting);
+    return paragraph({"Advice:", headline, doubt}) + list_items(notes) + action_text(setting);
   AdviceTable table{setting.at("header").get<std::vector<std::string>>()};
   for (const json& row : setting.at("rows"))
     table.rows.push_back({std::nullopt, row.at("cells").get<std::vector<std::string>>()});

@@ -239,9 +239,10 @@ class DdpAdviceWriter {
       return advised().predicted || &advised() == &baseline() ? "" : preference_note(advised());
     const Candidate& candidate = all_[choice_.lossless.value()];
     const std::string preference = preference_note(candidate);
-    if (candidate.shards()) return "Without loss, the advice is " + described(candidate);
+    if (candidate.shards()) return "Without compression, the advice is " + described(candidate);
     if (!preference.empty())
-      return fmt::format("Without loss, the advice is {} {}", described(candidate), preference);
+      return fmt::format("Without compression, the advice is {} {}", described(candidate),
+                         preference);
     if (has_only_own_buckets()) return "No other lossless setting of DDP was measured.";
     return best_buckets_note(candidate);
   }
