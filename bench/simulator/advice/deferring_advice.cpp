@@ -51,7 +51,7 @@ std::string deferring_note(const Candidate& candidate, const Profile& profile,
   std::string note = fmt::format(
       "`mergewise.defer_updates(model, optimizer, plan=\"{}\")` is experimental. Its plan {} and "
       "needs {} more memory. On NCCL, a model with buffers needs DDP's `broadcast_buffers=False`. "
-      "The plan fits only this exact model, so export your own model. It has not yet run on a GPU.",
+      "The plan fits only this model, so export your own model. It has not yet run on a GPU.",
       has_plan ? candidate.plan_file : kUnstoredPlan, gain,
       human_bytes(static_cast<Bytes>(deferring_bytes(profile))));
   if (has_plan) return note;
@@ -113,9 +113,6 @@ void show_deferring(SettingAdvice& advice, Candidate candidate, const MergePlan&
         "plan-{:08x}.json",
         digest_of(candidate.plan->dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)));
   }
-  // The table would otherwise contradict a headline that finds nothing worth a change.
-  if (advice.outcome == AdviceOutcome::kKeep)
-    advice.headline += fmt::format(" `defer_updates` {}, but is experimental.", gain);
   advice.notes.push_back(deferring_note(candidate, profile, gain));
   question.candidates.push_back(std::move(candidate));
   show_candidate(advice, question.candidates.size() - 1);
