@@ -49,10 +49,9 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
   }
   add_strategies(stored, strategies_named(selection_of(arguments).built_in_names(), vocabulary()),
                  names_all(arguments.strategies));
-  return {.config = stored.config,
-          .notes = stored.notes,
-          .takes_all_ranks = false,
-          .stored = std::move(stored)};
+  RunSource source{.config = stored.config, .notes = stored.notes, .takes_all_ranks = false};
+  source.stored = std::move(stored);
+  return source;
 }
 
 std::vector<std::string> model_words(const RunArguments& arguments) {

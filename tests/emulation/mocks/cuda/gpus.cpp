@@ -205,6 +205,7 @@ cudaError_t cudaRuntimeGetVersion(int* version) {
 }
 
 cudaError_t cudaDriverGetVersion(int* version) {
-  *version = state().gpus == 0 ? 0 : CUDART_VERSION;
+  *version = CUDART_VERSION;
+  if (state().gpus == 0) *version = 0;
   return cudaSuccess;
 }
