@@ -14,6 +14,12 @@ if [ -z "${CUDACXX:-}" ] && ! nvcc --version >/dev/null 2>&1 && ! [ -x /usr/loca
   ci/conda.sh build/cuda12-env ci/environment-cuda.yml
   # The environment comes last, so that the system's compiler and libraries build everything else.
   export PATH=$PATH:$PWD/build/cuda12-env/bin CUDACXX=$PWD/build/cuda12-env/bin/nvcc CUDAHOSTCXX=c++
+  # conda-forge's NCCL needs a newer libstdc++ than the system's, which the program has loaded by then.
+  export NCCL_HOME=$PWD/build/nccl/nvidia/nccl
+  if ! [ -e "$NCCL_HOME/lib/libnccl.so.2" ]; then
+    ci/setup.sh --cpu-tests
+    .venv/bin/python -m pip install -q --no-deps --target build/nccl nvidia-nccl-cu12==2.28.9
+  fi
 fi
 
 source ci/support/compiler.sh
