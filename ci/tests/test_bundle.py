@@ -124,6 +124,17 @@ def test_an_nccl_that_lacks_newer_functions_is_named_as_too_old(bundle, nccl, tm
     assert f"NCCL 2.19 or later is needed, found 2.18.5 at {tmp_path}/libnccl.so.2" in said
 
 
+def test_an_nccl_that_needs_a_newer_libstdcxx_gets_that_advice(bundle, nccl, tmp_path):
+    (tmp_path / "versions").write_text("CXXABI_99 { global: newer; };")
+    for source, *arguments in [
+        ("void newer() {}", "-Wl,-soname,libstdc++.so.6,--version-script,versions", "-o", "libnewer.so"),
+        ("void newer(); void use() { newer(); }", "-L.", "-lnewer", "-o", "libnccl.so.2"),
+    ]:
+        subprocess.run(["cc", "-shared", "-xc", "-", *arguments], input=source, cwd=tmp_path, text=True, check=True)
+    said = " ".join(devices_of(bundle / "bin/mergewise", LD_LIBRARY_PATH=str(tmp_path)).split())
+    assert "CXXABI_99" in said and "a newer libstdc++ in LD_LIBRARY_PATH" in said
+
+
 @pytest.mark.parametrize(("before", "end"), [("/driver", "/lib:/driver"), ("", "/lib")])
 def test_the_pages_library_path_keeps_the_old_one(before, end):
     (line,) = re.findall("^export LD_LIBRARY_PATH.*", (SOURCE / "docs/install.md").read_text(), re.MULTILINE)

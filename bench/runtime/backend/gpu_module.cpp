@@ -43,8 +43,12 @@ std::string missing_library(const std::string& reason) {
                                    const std::string& reason) {
   const std::string missing = missing_library(reason);
   if (missing.empty()) {
-    throw UnsupportedError(fmt::format("{}: {} cannot be loaded ({}): reinstall mergewise",
-                                       consequence, file.string(), reason));
+    // A library from conda can need a newer libstdc++ than the one that this program has loaded.
+    const char* const fix = reason.find("libstdc++.so") == std::string::npos
+                                ? "reinstall mergewise"
+                                : "name the directory of a newer libstdc++ in LD_LIBRARY_PATH";
+    throw UnsupportedError(
+        fmt::format("{}: {} cannot be loaded ({}): {}", consequence, file.string(), reason, fix));
   }
   throw UnsupportedError(
       fmt::format("{}: {} is not found: install it, or name its directory in LD_LIBRARY_PATH",
