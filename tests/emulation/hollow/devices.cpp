@@ -62,7 +62,9 @@ int attribute(int* value, int kind) {
 }
 
 int properties(cudaDeviceProp* out, int gpu) {
-  *out = {};
+  // The caller may be an NCCL for CUDA 13, whose struct is smaller than that of CUDA 12.
+  constexpr std::size_t kSizeInCuda13 = 1008;
+  std::memset(out, 0, std::min(sizeof *out, kSizeInCuda13));
   // This name tells the binary that kernels have no effect, so that it verifies nothing.
   std::snprintf(out->name, sizeof out->name, "Virtual-clock %s", gpu_model().speed.name.c_str());
   out->uuid.bytes[0] = static_cast<char>(1 + gpu);
