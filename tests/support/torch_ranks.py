@@ -6,8 +6,10 @@ MERGEWISE_NEW_TORCH_PYTHON overrides. MERGEWISE_PROGRAM selects the mergewise bi
 build. If the interpreter is missing, the test is skipped, or fails when CI is set.
 """
 
+import contextlib
 import json
 import os
+import random
 import socket
 import subprocess
 import time
@@ -31,9 +33,12 @@ def rank_environment():
 
 
 def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return str(probe.getsockname()[1])
+    """Linux gives outgoing connections the ports from 32768 on, so it could take one of those before a rank listens."""
+    for port in random.SystemRandom().sample(range(20000, 29000), 100):
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", port))
+            return str(port)
+    raise OSError("found no free port")
 
 
 def run_ranks(python, size, directory, script, *arguments, timeout=900):
