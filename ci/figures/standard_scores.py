@@ -16,10 +16,10 @@ MAIN_ROWS = {
     "megatron param_dtype=bf16": "Megatron with bf16 weights, its distributed optimizer and `--overlap-param-gather`",
     "fsdp": "FSDP2 with fp32 weights, all layers prefetched, and `reshard_after_forward=False`",
     "megatron": "Megatron with fp32 weights, its distributed optimizer and `--overlap-param-gather`",
-    "deferred_gather": "Ours: finishes some all-reduces during the next forward pass",
-    "optimal": "Ours: the DDP buckets that our performance model predicts to be fastest",
+    "deferred_gather": "Ours: finishes a layer's all-reduce and update as late as that layer's next forward pass",
+    "optimal": "Ours: DDP with a size for each bucket, chosen by our simulator",
     "mg_wfbp": "MG-WFBP",
-    "tuned": "DDP with the best `bucket_cap_mb`",
+    "tuned": "DDP with one `bucket_cap_mb`, chosen by our simulator",
     "wfbp": "One all-reduce for each tensor",
     "single": "One all-reduce after the backward pass",
 }
@@ -112,7 +112,7 @@ def _latency(scores: Sequence[Json]) -> str:
 
 def dense(record: Json) -> str:
     scores = by_ratio(record["standard"])
-    return f"{_main_table(scores, MAIN_ROWS)}\n\nThe latency of an all-reduce was {_latency(scores)}."
+    return f"{_main_table(scores, MAIN_ROWS)}\n\nThe smallest all-reduce took {_latency(scores)}."
 
 
 def compressed(record: Json) -> str:
