@@ -58,6 +58,8 @@ def main() -> None:
                 }
             )
         )
+    # If DDP were the group's last owner, it would hold the GIL while it waits for Gloo's threads, which may need it.
+    del trainings
     dist.destroy_process_group()
 
 
