@@ -4,7 +4,6 @@
 import json
 import re
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from statistics import median
 
@@ -24,6 +23,7 @@ from tutorial_page import steps_of, with_outputs
 MEASURING_STEPS = (
     "demo",
     "standard",
+    "standard_compressed",
     "real_gemms",
     "tutorial",
     "compressors",
@@ -74,7 +74,8 @@ def write(out: Path, root: Path) -> None:
         readme["compare"] = cluster_tables.comparison(records["examples"])
     if record := records.get("standard"):
         readme["standard"] = f"{standard_scores.dense(record)}\n\n{machine_line(record)}"
-        readme["standard compressed"] = standard_scores.compressed(record)
+    if record := records.get("standard_compressed"):
+        readme["standard compressed"] = f"{standard_scores.compressed(record)}\n\n{machine_line(record)}"
     if "demo" in records:
         result = records["demo"]["result"]
         check_undisturbed(result)
@@ -100,10 +101,10 @@ def write_gpu_clusters(root: Path) -> None:
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of a page is made from the record of one step, so none mixes machines."""
     return {
-        "standard": ("standard", partial(standard_scores.with_intervals, "standard")),
-        "standard jobs": ("standard", partial(standard_scores.every_job, "standard")),
-        "standard compressed": ("standard", partial(standard_scores.with_intervals, "standard_compressed")),
-        "compressed jobs": ("standard", partial(standard_scores.every_job, "standard_compressed")),
+        "standard": ("standard", standard_scores.with_intervals),
+        "standard jobs": ("standard", standard_scores.every_job),
+        "standard compressed": ("standard_compressed", standard_scores.with_intervals),
+        "compressed jobs": ("standard_compressed", standard_scores.every_job),
         "not ranked": ("standard", standard_scores.not_ranked),
         "latencies": ("standard", standard_scores.by_latency),
         "real GEMMs": ("real_gemms", real_gemms.steps),

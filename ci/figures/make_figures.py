@@ -48,7 +48,8 @@ def main() -> int:
     out = ROOT / "out/figures"
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
-        "standard": partial(standard_runs.measure, out),
+        "standard": partial(standard_runs.measure_dense, out),
+        "standard_compressed": partial(standard_runs.measure, "standard_compressed", out),
         "real_gemms": partial(real_gemms.measure, out),
         "papers": partial(paper_jobs.measure, out),
         "real_training": partial(real_training.measure, out),

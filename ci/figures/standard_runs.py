@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the two standard configs between two emulated hosts. Finished launches are kept, so it can be continued."""
+"""Measures a standard config between two emulated hosts. Finished launches are kept, so it can be continued."""
 
 import json
 import shutil
@@ -10,33 +10,33 @@ import standard_predictions
 from cluster_runs import on_hosts
 from figure_runs import DISTURBED, PROGRAM, Json, RunRejected, idle_cores, output_of
 
-CONFIGS = ("standard", "standard_compressed")
 LAUNCHES = 3
 RATE = "4gbit"
 
 
-def measure(out: Path, record: Json) -> None:
-    commit = json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"]
-    check_kept_launches(out, commit, record["machine"]["cpu"])
-    for launch in range(1, LAUNCHES + 1):
-        for config in CONFIGS:
-            directory = out / config / f"launch-{launch}"
-            if directory.is_dir():
-                print(f"figures: keeping {directory}; remove it to measure it again", flush=True)
-            else:
-                _launch(config, directory, record["busy"])
-    for config in CONFIGS:
-        record[config] = _pooled(out / config)
-    record["busy"] = any(record[config]["busy"] for config in CONFIGS)
+def measure_dense(out: Path, record: Json) -> None:
+    measure("standard", out, record)
     record["predicted"] = standard_predictions.predict(PROGRAM)
 
 
-def check_kept_launches(out: Path, commit: str, cpu: str) -> None:
+def measure(config: str, out: Path, record: Json) -> None:
+    commit = json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"]
+    check_kept_launches(out / config, commit, record["machine"]["cpu"])
+    for launch in range(1, LAUNCHES + 1):
+        directory = out / config / f"launch-{launch}"
+        if directory.is_dir():
+            print(f"figures: keeping {directory}; remove it to measure it again", flush=True)
+        else:
+            _launch(config, directory, record["busy"])
+    record.update(_pooled(out / config))
+
+
+def check_kept_launches(directory: Path, commit: str, cpu: str) -> None:
     """`mergewise rank` pools only the launches of one commit, which it would say only after hours of measuring.
 
     The pages name this machine's processor for all launches.
     """
-    for file in (file for config in CONFIGS for file in sorted(out.glob(f"{config}/launch-*/result.json"))):
+    for file in sorted(directory.glob("launch-*/result.json")):
         environment = json.loads(file.read_text())["environment"]
         if (kept := environment["mergewise"]["git_revision"]) != commit:
             raise RunRejected(

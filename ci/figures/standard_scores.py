@@ -110,13 +110,13 @@ def _latency(scores: Sequence[Json]) -> str:
     return " to ".join(map(str, dict.fromkeys([latencies[0], latencies[-1]]))) + f"{units.NBSP}µs"
 
 
-def dense(record: Json) -> str:
-    scores = by_ratio(record["standard"])
+def dense(pooled: Json) -> str:
+    scores = by_ratio(pooled)
     return f"{_main_table(scores, MAIN_ROWS)}\n\nThe smallest all-reduce took {_latency(scores)}."
 
 
-def compressed(record: Json) -> str:
-    scores = [score for score in by_ratio(record["standard_compressed"]) if score["comm_ratio"] == 1]
+def compressed(pooled: Json) -> str:
+    scores = [score for score in by_ratio(pooled) if score["comm_ratio"] == 1]
     return _main_table(scores, MAIN_COMPRESSED_ROWS)
 
 
@@ -140,8 +140,7 @@ def _score_table(scores: Sequence[Json]) -> str:
     )
 
 
-def every_job(config: str, record: Json) -> str:
-    pooled = record[config]
+def every_job(pooled: Json) -> str:
     labels = [own[0]["label"] for own in _strategies(by_ratio(pooled)) if own[0]["change"]]
     rows = []
     for job, ranking in zip(pooled["jobs"], pooled["verdict"]["rankings"], strict=True):
@@ -159,8 +158,7 @@ def every_job(config: str, record: Json) -> str:
     return table([first, BASELINE, *(f"`{label}`" for label in labels)], rows)
 
 
-def with_intervals(config: str, record: Json) -> str:
-    pooled = record[config]
+def with_intervals(pooled: Json) -> str:
     errors, scores = pooled["errors"], by_ratio(pooled)
     return "\n\n".join(
         [

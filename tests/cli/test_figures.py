@@ -77,7 +77,7 @@ def test_the_scores_follow_from_the_jobs(score, job, counts):
 def test_the_readme_has_the_scores_of_the_results():
     tables = tables_in((ROOT / "README.md").read_text(encoding="utf-8").replace("`", ""))
     dense, compressed = (rows for rows in tables if "what it does" in rows[0])
-    assert README.count("Machine: ") == 1
+    assert README.count("Machine: ") == 2, "each measured table names its machine"
     assert {row["strategy"].split()[0] for row in compressed} == {"mg_wfbp", "omgs", "mergecomp"}
     for shown, head in ((dense, "score; hidden"), (compressed, "score; hidden, compression")):
         results = {row[head]: row for row in table(head)}
@@ -202,8 +202,8 @@ def test_a_step_during_which_the_host_took_the_cores_is_refused(tmp_path, monkey
     ],
 )
 def test_a_kept_launch_of_another_commit_or_processor_is_refused(tmp_path, commit, cpu, refusal):
-    launch = tmp_path / "standard_compressed/launch-2"
-    launch.mkdir(parents=True)
+    launch = tmp_path / "launch-2"
+    launch.mkdir()
     (launch / "result.json").write_text(
         json.dumps({"environment": {"mergewise": {"git_revision": "old"}, "processor": {"model": "Z80"}}})
     )
