@@ -25,7 +25,7 @@ if [ "$portable" = yes ]; then
   if [ "$gpu" = ON ]; then files+=(ci/environment-cuda.yml); fi
   ci/conda.sh --portable "$environment" "${files[@]}"
   # Flags from outside, such as -march=native, would make the wheel depend on this machine.
-  unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS
+  unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS NCCL_HOME
   PATH=$environment/bin:$PATH source ci/support/compiler.sh
   options=("-DMERGEWISE_CUDA=$gpu" -DMERGEWISE_ONE_GPU_TARGET=OFF -DMERGEWISE_QUICK_BUILD=OFF)
   export MERGEWISE_REQUIRE_LICENSES=1

@@ -60,11 +60,22 @@ for file in "${compiled_in[@]}"; do
   if [ -e "$file" ]; then copy_license "$file"; fi
 done
 
+# Prints the directories of a binary's search path that are in NCCL_HOME, each with a colon after it.
+chosen_nccl() {
+  local directories directory
+  [ -n "${NCCL_HOME:-}" ] || return 0
+  IFS=: read -ra directories <<<"$(patchelf --print-rpath "$1")"
+  for directory in "${directories[@]}"; do
+    if [[ $directory == "$(realpath -ms "$NCCL_HOME")"/* ]]; then printf '%s:' "$directory"; fi
+  done
+}
+
 # Conda's compiler makes a binary search the environment that built it, even before LD_LIBRARY_PATH. It gets instead the
-# lib/ of the environment that it is installed in, where conda puts cuBLAS and NCCL.
+# lib/ of the environment that it is installed in, where conda puts cuBLAS and NCCL. NCCL_HOME still comes first.
 if [ -n "$conda" ]; then
   for file in "${ours[@]}"; do
+    nccl=$(chosen_nccl "$file")
     patchelf --remove-rpath "$file"
-    patchelf --set-rpath "\$ORIGIN/../lib:\$ORIGIN/../../../..:/usr/local/cuda/lib64" "$file"
+    patchelf --set-rpath "\$ORIGIN/../lib:$nccl\$ORIGIN/../../../..:/usr/local/cuda/lib64" "$file"
   done
 fi

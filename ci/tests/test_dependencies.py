@@ -65,3 +65,28 @@ def test_nccl_home_overrides_the_nccl_of_the_system(tmp_path):
     header = "#define NCCL_MAJOR 2\n#define NCCL_MINOR 21\n#define NCCL_PATCH 5\n"
     said, rules = configure(tmp_path, {"include/nccl.h": header, "lib/libnccl.so.2": ""}, "AUTO", NCCL_HOME="")
     assert [word for word in ("module/include", "module/lib") if word not in rules] == [], said
+
+
+@pytest.mark.parametrize(("nccl_home", "loaded"), [("site/", "site"), (None, "conda")])
+def test_an_installation_in_conda_loads_the_nccl_of_nccl_home(tmp_path, monkeypatch, nccl_home, loaded):
+    def compiled(name, code, *flags):
+        file = tmp_path / name
+        file.parent.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["cc", "-fPIC", "-o", file, "-xc", "-", *flags], input=code, text=True, check=True)
+        return file
+
+    (tmp_path / "conda/conda-meta").mkdir(parents=True)
+    blas = compiled("conda/lib/libopenblas.so.0", "", "-shared")
+    for place in ("conda", "site"):
+        compiled(f"{place}/lib/libnccl.so.2", f'const char* place = "{place}";', "-shared")
+    binary = compiled(
+        "conda/lib/python3/site-packages/package/bin/program",
+        "#include <stdio.h>\nextern const char* place; int main() { puts(place); }",
+        f"-L{tmp_path}/site/lib",
+        "-l:libnccl.so.2",
+        f"-Wl,-rpath,{tmp_path}/conda/lib:{tmp_path}/site/lib",
+    )
+    monkeypatch.delenv("LD_LIBRARY_PATH", raising=False)
+    monkeypatch.setenv("NCCL_HOME", f"{tmp_path}/{nccl_home}" if nccl_home else "")
+    subprocess.run([SOURCE / "ci/packaging/copy_libraries.sh", binary.parents[1], blas], check=True)
+    assert subprocess.check_output([binary], text=True).strip() == loaded
