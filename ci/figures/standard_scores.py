@@ -16,10 +16,10 @@ MAIN_ROWS = {
     "megatron param_dtype=bf16": "Megatron with bf16 weights, its distributed optimizer and `--overlap-param-gather`",
     "fsdp": "FSDP2 with fp32 weights, all layers prefetched, and `reshard_after_forward=False`",
     "megatron": "Megatron with fp32 weights, its distributed optimizer and `--overlap-param-gather`",
-    "deferred_gather": "Ours: finishes a layer's all-reduce and update as late as that layer's next forward pass",
-    "optimal": "Ours: DDP with a size for each bucket, chosen by our simulator",
+    "deferred_gather": "Ours: lets an all-reduce continue into the next forward pass, and updates weights there",
+    "optimal": "Ours: DDP with the individual bucket sizes that are predicted to be fastest",
     "mg_wfbp": "MG-WFBP",
-    "tuned": "DDP with one `bucket_cap_mb`, chosen by our simulator",
+    "tuned": "DDP with the `bucket_cap_mb` that is predicted to be fastest",
     "wfbp": "One all-reduce for each tensor",
     "single": "One all-reduce after the backward pass",
 }

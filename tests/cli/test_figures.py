@@ -122,7 +122,7 @@ def test_the_readme_has_the_accuracy_on_unseen_runs():
         for _, _, error, factor in (row.values() for row in table("simulate is given"))
     )
     assert "by {} in the median, and by a factor of {} at worst".format(*described) in README
-    assert "by {}, and by a factor of {} at worst".format(*timed) in README
+    assert "by {} in the median, and by a factor of {} at worst".format(*timed) in README
 
 
 def test_what_the_results_say_of_powersgd_follows_from_the_tables():
