@@ -60,7 +60,7 @@ def change(cell):
 
 @pytest.mark.parametrize(
     ("score", "job", "counts"),
-    [("score; hidden", "model, ratio", (13, 12)), ("score; hidden, compression", "model, compressor, ratio", (9, 24))],
+    [("score; hidden", "model, ratio", (15, 12)), ("score; hidden, compression", "model, compressor, ratio", (9, 24))],
 )
 def test_the_scores_follow_from_the_jobs(score, job, counts):
     scores, jobs = [row for row in table(score) if row[score] in table(job)[0]], table(job)
@@ -105,7 +105,7 @@ def test_the_readmes_conclusions_follow_from_both_tables():
     assert "under 5 % in the predicted" in README and min(map(buckets, slow + fast)) > -5
     assert all(own["deferred_gather"] < buckets(own) for own in measured[1:] + slow)
     assert all(min(own, key=own.get) == gpu_clusters.HOOK for own in slow)
-    halved = [(own[name], own) for own in slow for name in own if name.endswith("=bf16")]
+    halved = [(own[name], own) for own in [measured[-1], *slow] for name in own if name.endswith("=bf16")]
     assert halved and all(score < min(own["priority"], own["deferred_gather"]) for score, own in halved)
 
 
