@@ -42,11 +42,12 @@ std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
   // On a cluster whose collectives are formulas, the table of `rounds` only samples these formulas.
   const bool measured = rounds_ ? is_table(rounds_) && std::ranges::any_of(costs_, is_table)
                                 : is_table(transfer_) || is_table(gather_);
-  if (!measured) return std::nullopt;
+  if (!measured && queueing_ == 0) return std::nullopt;
   TimeModel fitted = *this;
   // The papers' line is that of the network. Queueing is about as long as a layer, so as a latency
   // it would make their rule merge nearly everything.
   if (queueing_ > 0) fitted.add_queueing(-queueing_);
+  if (!measured) return fitted;
   // `argument` turns a bucket's uncompressed bytes into those that the cost is a function of.
   const auto fit = [&](CostModel& cost, const auto& argument) {
     if (const MeasuredCost* table = cost.measured()) {

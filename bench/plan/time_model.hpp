@@ -123,8 +123,8 @@ class TimeModel {
     return wire_.spec().bits != 0 ? 2 : wire_.messages();
   }
   /// Returns a model whose transfer() follows fit_robust_line() instead of each measured table. The
-  /// line is fitted to the sizes that this model's buckets can have, without queueing. Returns
-  /// nothing if it follows no such table.
+  /// line is fitted to the sizes that this model's buckets can have. The returned model has no
+  /// queueing. Returns nothing if this model has neither such a table nor queueing.
   [[nodiscard]] std::optional<TimeModel> with_fitted_transfers() const;
   /// Returns a model whose transfer() takes `factor` times as long. Each bucket also takes
   /// `bucket_ns` longer, both on the link and on the compute stream. Neither may be negative.

@@ -47,10 +47,17 @@ def test_the_manual_gives_the_counts():
 
 
 @pytest.mark.parametrize("strategy", ["mg_wfbp", "omgs"])
-def test_queueing_lengthens_the_step_but_is_no_part_of_the_papers_line(program, tmp_path, strategy):
-    table = {"model": "measured", "points": [[4**power, 500_000 + 4**power] for power in range(5, 15)]}
+@pytest.mark.parametrize(
+    "cost",
+    [
+        {"model": "measured", "points": [[4**power, 500_000 + 4**power] for power in range(5, 15)]},
+        {"model": "linear", "a_ns": 500_000, "b_ns_per_byte": 1},
+    ],
+    ids=["table", "line"],
+)
+def test_queueing_lengthens_the_step_but_is_no_part_of_the_papers_line(program, tmp_path, strategy, cost):
     file, plans = tmp_path / "profile.json", []
     for queueing in (0, 2e6):
-        file.write_text(json.dumps(recorded("resnet50")["profile"] | {"all_reduce": table, "queueing_ns": queueing}))
+        file.write_text(json.dumps(recorded("resnet50")["profile"] | {"all_reduce": cost, "queueing_ns": queueing}))
         plans.append(program.json("plan", "--profile", file, "--strategy", strategy, "--json"))
     assert plans[1]["groups"] == plans[0]["groups"] and plans[1]["iteration_ns"] > plans[0]["iteration_ns"]
