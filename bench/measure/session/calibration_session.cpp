@@ -353,6 +353,8 @@ void CalibrationSession::write(bool complete) {
     if (record_.overlap) {
       profile.slowdown = record_.overlap->slowdown;
       profile.bucket_overhead_ns = record_.overlap->bucket_overhead_ns;
+      if (request_.measure_layers && is_gpu(request_.device))
+        profile.queueing_ns = record_.overlap->queueing_ns;
     }
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
     for (const ChoiceConfig& choice : request_.compressors) {

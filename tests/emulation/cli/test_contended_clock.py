@@ -103,6 +103,14 @@ def test_compute_that_nccl_slows_down_stands_beside_the_hidden_share(run, machin
     assert output.count(" % (compute +") == 1 and "(compute\N{NO-BREAK SPACE}+" in machine.page()
 
 
+def test_calibrate_saves_how_long_collectives_queue_behind_layers(version, machine):
+    variables = clock_variables(BUILD, machine.directory, 2, "t4") | OTHER_NCCL
+    job = ("--device", "cuda", "--ranks", 2, "--model", "resnet50", "--batch", 64, "--collectives", "all_reduce")
+    machine.call(BUILD / "bin/mergewise", "calibrate", *job, "--out", "profile.json", **variables)
+    profile = json.loads((machine.directory / "profile.json").read_text())
+    assert 0 < profile["queueing_ns"] < max(tensor["backward_ns"] for tensor in profile["tensors"])
+
+
 def sweep_of(entry):
     """Returns the entries with fixed sizes that a tuned entry of `standard` competes with."""
     if isinstance(entry, str):
