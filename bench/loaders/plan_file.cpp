@@ -4,6 +4,7 @@
 #include "bench/config/file_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/plan/merge_plan.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -140,10 +141,21 @@ void reject_misspelled_order(const Node& root) {
   }
 }
 
+// A plan that was written by hand needs no schema.
+void reject_other_version(const Node& root) {
+  const auto schema = root.find("schema");
+  if (!schema || !schema->is_scalar()) return;
+  if (schema->text().starts_with("mergewise/plan/") && schema->text() != kPlanSchema) {
+    schema->fail(fmt::format("schema is '{}', expected '{}': use the release that wrote this plan",
+                             excerpt(schema->text()), kPlanSchema));
+  }
+}
+
 }  // namespace
 
 GivenBuckets buckets_in(const Node& root, const std::vector<ProfileTensor>& tensors) {
   reject_other_kind(root, "plan");
+  reject_other_version(root);
   const auto sends = has_zero_waits(root) ? std::nullopt : root.find("sends");
   const bool has_norm = sends && std::ranges::any_of(sends->as_list(), is_norm_send);
   if (root.find("chunking") ||

@@ -33,6 +33,7 @@ def test_groups_by_count_and_by_name_become_cases(program, make_config, tmp_path
         ("groups: [[t1, t0, t2]]", "expected 't0'"),
         ("{groups: [3], tensors: [a, b, c]}", "expected 't0'"),
         ("{groups: [3], sends: []}", "name its strategy"),
+        ("{schema: mergewise/plan/2, groups: [3]}", "expected 'mergewise/plan/1'"),
     ],
 )
 def test_a_plan_that_does_not_fit_is_refused_before_any_rank_starts(program, make_config, tmp_path, plan, said):
