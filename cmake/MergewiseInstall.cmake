@@ -19,7 +19,8 @@ if(SKBUILD)
     mergewise_link_portable()
   endif()
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND bash [[${PROJECT_SOURCE_DIR}/ci/packaging/copy_libraries.sh]]
-                                \"\${CMAKE_INSTALL_PREFIX}\" [[${BLAS_openblas_LIBRARY}]])" COMPONENT wheel)
+                                \"\${CMAKE_INSTALL_PREFIX}\" [[${BLAS_openblas_LIBRARY}]]
+                                [[${mergewise_nccl_home_libraries}]])" COMPONENT wheel)
 endif()
 
 # Instrumented libraries link only with the sanitizer's runtime, which must not be forced on their users.

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Copies the libraries that an installation needs into its lib/, with their licenses: for the bundle and the wheel.
-# Usage: ci/packaging/copy_libraries.sh PREFIX OPENBLAS     (the program loads OpenBLAS only when it multiplies, so ldd misses it)
+# Usage: ci/packaging/copy_libraries.sh PREFIX OPENBLAS [NCCL_DIRECTORY]
+# The program loads OpenBLAS only when it multiplies, so ldd misses it. NCCL_DIRECTORY has the library of NCCL_HOME.
 # With MERGEWISE_REQUIRE_LICENSES=1, a license that is not found is an error.
 set -euo pipefail
-prefix=$1 blas=$2
+prefix=$1 blas=$2 nccl=${3:-}
 
 # Where the libraries come from: the conda environment that has OpenBLAS, else the system.
 conda=${blas%/lib/*}
@@ -60,22 +61,11 @@ for file in "${compiled_in[@]}"; do
   if [ -e "$file" ]; then copy_license "$file"; fi
 done
 
-# Prints the directories of a binary's search path that are in NCCL_HOME, each with a colon after it.
-chosen_nccl() {
-  local directories directory
-  [ -n "${NCCL_HOME:-}" ] || return 0
-  IFS=: read -ra directories <<<"$(patchelf --print-rpath "$1")"
-  for directory in "${directories[@]}"; do
-    if [[ $directory == "$(realpath -ms "$NCCL_HOME")"/* ]]; then printf '%s:' "$directory"; fi
-  done
-}
-
 # Conda's compiler makes a binary search the environment that built it, even before LD_LIBRARY_PATH. It gets instead the
 # lib/ of the environment that it is installed in, where conda puts cuBLAS and NCCL. NCCL_HOME still comes first.
 if [ -n "$conda" ]; then
   for file in "${ours[@]}"; do
-    nccl=$(chosen_nccl "$file")
     patchelf --remove-rpath "$file"
-    patchelf --set-rpath "\$ORIGIN/../lib:$nccl\$ORIGIN/../../../..:/usr/local/cuda/lib64" "$file"
+    patchelf --set-rpath "\$ORIGIN/../lib:${nccl:+$nccl:}\$ORIGIN/../../../..:/usr/local/cuda/lib64" "$file"
   done
 fi

@@ -67,7 +67,7 @@ def test_nccl_home_overrides_the_nccl_of_the_system(tmp_path):
     assert [word for word in ("module/include", "module/lib") if word not in rules] == [], said
 
 
-@pytest.mark.parametrize(("nccl_home", "loaded"), [("site/", "site"), (None, "conda")])
+@pytest.mark.parametrize(("nccl_home", "loaded"), [("site", "site"), (None, "conda")])
 def test_an_installation_in_conda_loads_the_nccl_of_nccl_home(tmp_path, monkeypatch, nccl_home, loaded):
     def compiled(name, code, *flags):
         file = tmp_path / name
@@ -87,6 +87,6 @@ def test_an_installation_in_conda_loads_the_nccl_of_nccl_home(tmp_path, monkeypa
         f"-Wl,-rpath,{tmp_path}/conda/lib:{tmp_path}/site/lib",
     )
     monkeypatch.delenv("LD_LIBRARY_PATH", raising=False)
-    monkeypatch.setenv("NCCL_HOME", f"{tmp_path}/{nccl_home}" if nccl_home else "")
-    subprocess.run([SOURCE / "ci/packaging/copy_libraries.sh", binary.parents[1], blas], check=True)
+    nccl = tmp_path / nccl_home / "lib" if nccl_home else ""
+    subprocess.run([SOURCE / "ci/packaging/copy_libraries.sh", binary.parents[1], blas, nccl], check=True)
     assert subprocess.check_output([binary], text=True).strip() == loaded
