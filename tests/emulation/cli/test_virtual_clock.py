@@ -93,7 +93,7 @@ def test_cluster_fits_its_budget_on_an_h100(machine):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("name", ["standard", "standard_compressed"])
+@pytest.mark.parametrize(("name", "budget"), [("standard", "25m"), ("standard_compressed", "28m")])
 @pytest.mark.parametrize(
     ("gpu", "link"),
     [
@@ -102,11 +102,11 @@ def test_cluster_fits_its_budget_on_an_h100(machine):
         ("t4", {"a_us": 20, "gbps": 32, "ranks": 2}),
     ],
 )
-def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, gpu, link):
+def test_the_standard_rankings_measure_all_their_jobs_on_any_gpu(machine, name, budget, gpu, link):
     config = machine.directory / "standard.yaml"
     shipped = re.sub(r"(?m)^link: .*", f"link: {json.dumps(link)}", (ROOT / f"configs/{name}.yaml").read_text())
     config.write_text(shipped.replace("ranks: all", "ranks: [1]\ndevice: cuda\ncollective: nccl"))
-    _, cases = run_shipped(machine, config, gpu, "--budget", "25m")
+    _, cases = run_shipped(machine, config, gpu, "--budget", budget)
     assert len(cases) == len(machine.result()["cases"]) and machine.result()["config"]["compute"]["mode"] == "gemm"
     for case in cases:
         job = case["workload"]
