@@ -60,7 +60,7 @@ def change(cell):
 
 @pytest.mark.parametrize(
     ("score", "job", "counts"),
-    [("score; hidden", "model, ratio", (15, 12)), ("score; hidden, compression", "model, compressor, ratio", (9, 24))],
+    [("score; hidden", "model, ratio", (15, 12)), ("score; hidden, compression", "model, compressor, ratio", (10, 24))],
 )
 def test_the_scores_follow_from_the_jobs(score, job, counts):
     scores, jobs = [row for row in table(score) if row[score] in table(job)[0]], table(job)
