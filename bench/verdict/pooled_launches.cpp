@@ -106,27 +106,30 @@ nlohmann::json fitted_ranges(std::span<const StoredLaunch> launches, std::size_t
   return ranges;
 }
 
+// Tells the reader that the launches ran different jobs, and how far apart they are at most.
 std::string fitted_note(std::span<const StoredLaunch> launches, const StrategyVerdict& verdict) {
-  std::vector<std::string> jobs;
+  double widest_factor = 1;
+  std::string widest;
   for (const JobRanking& ranking : verdict.rankings) {
-    const nlohmann::json ranges = fitted_ranges(launches, ranking.cases.front());
-    std::vector<std::string> parts;
-    for (const auto& [key, words] : {std::pair("batch", "batch"),
-                                     {"time_scale", "layer times scaled by"},
-                                     {"link_slowed_by", "link slowed by"}}) {
-      if (ranges.contains(key))
-        parts.push_back(fmt::format("{} {:.4g} to {:.4g}", words, ranges[key][0].get<double>(),
-                                    ranges[key][1].get<double>()));
+    const std::size_t index = ranking.cases.front();
+    const nlohmann::json ranges = fitted_ranges(launches, index);
+    for (const auto& [key, words] : {std::pair("batch", "batch is"),
+                                     {"time_scale", "layer times are scaled by"},
+                                     {"link_slowed_by", "link is slowed by"}}) {
+      if (!ranges.contains(key)) continue;
+      const auto [least, greatest] = ranges[key].get<std::pair<double, double>>();
+      if (greatest / least <= widest_factor) continue;
+      widest_factor = greatest / least;
+      widest =
+          fmt::format("{}, where the {} {:.4g} to {:.4g}",
+                      job_name(launches.front().cases, verdict, index), words, least, greatest);
     }
-    if (parts.empty()) continue;
-    std::string job = job_name(launches.front().cases, verdict, ranking.cases.front()) + " has " +
-                      join_with_and(parts);
-    if (std::ranges::count(jobs, job) == 0) jobs.push_back(std::move(job));
   }
-  if (jobs.empty()) return "";
-  return "The launches fitted their own jobs to a ratio, so the changes are against each launch's "
-         "own baseline: " +
-         join(jobs, "; ") + ".";
+  if (widest.empty()) return "";
+  return fmt::format(
+      "The launches fitted their own jobs to a ratio, so the changes are against each launch's own "
+      "baseline. They differ most on {}.",
+      widest);
 }
 
 nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t index) {

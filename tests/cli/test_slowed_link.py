@@ -77,6 +77,22 @@ def test_later_runs_keep_the_waits_of_each_compressor(program, config):
     assert "waits of its slowed link" in " ".join(program.run("compare", "out/small/launch-1", "anew").stdout.split())
 
 
+def test_pooled_launches_name_only_the_job_that_differs_most(program, config):
+    assert program.run("run", config([1, 2, 3]), "--launches", 2).returncode == 0
+    assert program.json("rank", "out/small", "--json")["notes"] == []
+    for launch, factors in (("launch-1", {1: 10, 2: 20, 3: 100}), ("launch-2", {1: 11, 2: 25, 3: 110})):
+        directory = Path("out/small", launch)
+        result = result_of(directory)
+        for case in result["cases"]:
+            job = case["workload"]
+            job["slowed_link"]["factor"] = factors[job["requested_comm_ratio"]]
+        (directory / "result.json").write_text(json.dumps(result))
+    pooled = program.json("rank", "out/small", "--json")
+    (note,) = pooled["notes"]
+    assert note.endswith("at ratio 2, where the link is slowed by 20 to 25.") and note.count("at ratio") == 1
+    assert pooled["cases"][-1]["fitted"] == {"link_slowed_by": [100, 110]}
+
+
 @pytest.mark.parametrize("keys", [{}, COMPRESSED])
 def test_a_simulation_follows_the_same_rule(program, keys):
     Path("job.yaml").write_text(
