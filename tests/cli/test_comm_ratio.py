@@ -83,7 +83,8 @@ def proposal_of(done):
 
 @pytest.mark.parametrize("ranks", [[1], [1, 2]])
 def test_a_run_of_only_unreachable_ratios_fails_and_names_a_command_that_works(program, with_ratio, ranks):
-    config = with_ratio(1000 if 2 in ranks else 1, ranks=ranks)
+    # The proposal holds for the same network, so the link must be slower than a busy machine's own delays.
+    config = with_ratio(1000 if 2 in ranks else 1, ranks=ranks, link=LINK | {"a_us": 10_000})
     assert program.json("run", config, "--dry-run", "--json")["cases"] == 0
     command = proposal_of(program.run("run", config, "--resume"))
     assert result_of(Path("out/small"))["trust"]["level"] == "distrusted"
