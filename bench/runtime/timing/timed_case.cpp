@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/runtime/timing/timed_case.hpp"
+
+#include "bench/core/median.hpp"
+#include "bench/runtime/replay/exchange.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+namespace mergewise {
+namespace {
+
+constexpr Nanoseconds kLongStep = 100e6;
+// Each round runs half a block with the graph and half a block without it.
+constexpr int kLaunchRounds = 2;
+
+// Returns the step time to compare the span pass with. That pass runs without graphs, so that
+// events can be recorded between the kernels.
+Nanoseconds unobserved_step(const BenchmarkCaseResult& result) {
+  return result.launches ? result.launches->pieces_ns : median(result.samples_ns);
+}
+
+}  // namespace
+
+TimedCase::TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& asked,
+                     const BenchmarkSettings& settings, BenchmarkCaseResult& result)
+    : ranks_(ranks),
+      replayer_(asked.replayer != nullptr ? asked.replayer : common),
+      asked_(asked),
+      settings_(settings),
+      result_(result) {
+  result_.same_plan_as = asked.same_plan_as;
+  if (replayer_ != nullptr) plan_ = replayer_->prepare(asked.plan);
+}
+
+bool TimedCase::has_long_steps() const { return result_.estimate_ns >= kLongStep; }
+
+Nanoseconds TimedCase::launches_time() const {
+  return 2 * kLaunchRounds * result_.estimate_ns * half_block();
+}
+
+void TimedCase::begin_pass(const char* phase, const char* range,
+                           std::function<void()> while_running) {
+  ranks_.use(replayer_);
+  if (replayer_ != nullptr)
+    replayer_->set_phase(asked_.range + ", " + range, std::move(while_running));
+  ranks_.control().set_phase(fmt::format("{}, {}", asked_.label, phase));
+}
+
+void TimedCase::verify(const BenchmarkCaseResult* twin) {
+  const Stamp begin = now();
+  begin_pass("verifying", "verification");
+  // A wrong plan is verified again, since the error names the strategy. Each case has its own
+  // graph.
+  const bool shares_verification = twin != nullptr && twin->verified && !settings_.graphs;
+  Lockstep::Verified verified{.failure = asked_.failure};
+  if (asked_.failure.empty() && shares_verification) {
+    verified.time_ns = twin->estimate_ns;
+  } else if (asked_.failure.empty()) {
+    verified = ranks_.verify(plan_);
+  }
+  if (settings_.graphs && verified.failure.empty()) {
+    if (replayer_ != nullptr) replayer_->capture(plan_);
+    verified = ranks_.verify(plan_);
+  }
+  result_.verified = verified.failure.empty();
+  result_.failure = verified.failure;
+  result_.verification_ns = static_cast<double>(now() - begin);
+  // A wrong plan takes no further part.
+  result_.estimate_ns = result_.verified ? verified.time_ns : 0;
+}
+
+void TimedCase::warm_up(const WarmupHooks& hooks) {
+  begin_pass("warming up", "warm-up");
+  // Verifying long steps and timing their compute have warmed the device, like a first block.
+  WarmupRule rule = settings_.warmup;
+  if (has_long_steps()) {
+    --rule.min_blocks;
+    --rule.max_blocks;
+  }
+  std::vector<double> medians;
+  Warmup verdict = Warmup::kContinue;
+  while (verdict == Warmup::kContinue && !ranks_.interrupted() && hooks.has_time()) {
+    const bool halved = medians.empty() && has_long_steps();
+    const auto steps = ranks_.run_block(plan_, halved ? half_block() : block());
+    result_.warmup_ns.insert(result_.warmup_ns.end(), steps.begin(), steps.end());
+    medians.push_back(median(steps));
+    result_.estimate_ns = medians.back();
+    verdict = judge_warmup(rule, medians);
+    hooks.after_block();
+  }
+  result_.settled = verdict == Warmup::kStable;
+}
+
+LinkCounts TimedCase::link_counts() const {
+  if (asked_.link != nullptr) return asked_.link->counts();
+  return settings_.link_counts ? settings_.link_counts() : LinkCounts{};
+}
+
+// What the link has caught up by its last collective was hidden, unless layers waited for it.
+Nanoseconds TimedCase::overrun_between(const LinkCounts& before, const LinkCounts& after,
+                                       std::size_t steps) const {
+  const Nanoseconds each =
+      static_cast<double>(after.overrun_ns - before.overrun_ns) / static_cast<double>(steps);
+  if (!after.backlog_ns || plan_.reaches_forward()) return each;
+  return std::min(each, static_cast<double>(*after.backlog_ns));
+}
+
+void TimedCase::time_block(int max_steps, std::size_t index) {
+  begin_pass("measuring", "measurement", [index, call = settings_.while_measuring] {
+    if (call) call(index);
+  });
+  if (replayer_ != nullptr) replayer_->mark_timed_steps(asked_.range);
+  const LinkCounts before = link_counts();
+  const auto steps = ranks_.run_block(plan_, std::min(block(), max_steps));
+  const LinkCounts after = link_counts();
+  result_.link.collectives += after.collectives - before.collectives;
+  result_.link.overran += after.overran - before.overran;
+  result_.samples_ns.insert(result_.samples_ns.end(), steps.begin(), steps.end());
+  result_.rounds.push_back(steps.size());
+  result_.overruns_ns.push_back(overrun_between(before, after, steps.size()));
+  result_.estimate_ns = median(result_.samples_ns);
+}
+
+// A disturbance only adds time. A rank's best attempt counts, and a short time needs no other.
+void TimedCase::time_enqueueing(Nanoseconds reserve_ns) {
+  begin_pass("timing the host", "enqueueing");
+  std::vector<double> best{std::numeric_limits<double>::infinity()};
+  const int attempts = std::min(3, static_cast<int>(result_.samples_ns.size()));
+  for (int attempt = 0; attempt < attempts && ranks_.remaining() >= reserve_ns; ++attempt) {
+    best[0] = replayer_ == nullptr ? 0 : std::min(best[0], replayer_->time_enqueueing(plan_));
+    Nanoseconds longest = 0;
+    for (const std::string& bytes : ranks_.exchange(to_bytes(best)))
+      longest = std::max(longest, from_bytes<double>(bytes).at(0));
+    result_.enqueue_ns = longest;
+    if (longest < result_.estimate_ns / 2) return;
+  }
+}
+
+void TimedCase::compare_launches() {
+  begin_pass("comparing launches", "launches");
+  std::vector<Nanoseconds> graphs;
+  std::vector<Nanoseconds> pieces;
+  for (int round = 0; round < kLaunchRounds; ++round) {
+    const auto with = ranks_.run_block(plan_, half_block());
+    auto graph = std::exchange(plan_.graph, nullptr);
+    const auto without = ranks_.run_block(plan_, half_block());
+    plan_.graph = std::move(graph);
+    graphs.insert(graphs.end(), with.begin(), with.end());
+    pieces.insert(pieces.end(), without.begin(), without.end());
+  }
+  result_.launches = LaunchTimes{median(graphs), median(pieces)};
+}
+
+void TimedCase::record_spans(int steps) {
+  begin_pass("recording the timeline", "timeline");
+  ControlPlane& control = ranks_.control();
+  RankStamps mine{control.rank(), control.sample_clock(), {}, {}};
+  control.barrier();
+  if (replayer_ != nullptr)
+    mine.iterations = replayer_->run_with_spans(plan_, steps, settings_.watches_host);
+  mine.after = control.sample_clock();
+  std::vector<RankStamps> all;
+  for (const std::string& bytes : ranks_.exchange(replayer_ != nullptr ? encode(mine) : "")) {
+    if (!bytes.empty()) all.push_back(decode(bytes));
+  }
+  SpanSummary summary = summarize_spans(all);
+  summary.breakdown.observer_ns = median(summary.iterations_ns) - unobserved_step(result_);
+  result_.breakdown = summary.breakdown;
+  if (control.rank() != 0) return;
+  result_.spans = std::move(summary.spans);
+  result_.stamps = std::move(all);
+}
+
+// Once a rank cannot record, nobody tries again.
+void TimedCase::observe_activity(PreparedPlan& alone, std::optional<Observation>& alone_observed) {
+  begin_pass("recording activity", "activity");
+  const auto observed = [this](PreparedPlan& plan) {
+    return observe(ranks_, settings_.watch_activity, plan, kSpanIterations);
+  };
+  if (!alone_observed) alone_observed = observed(alone);
+  const bool records = alone_observed->failure.empty();
+  result_.account = account_of(records ? observed(plan_) : *alone_observed, *alone_observed,
+                               result_.breakdown.value(), asked_.plan.groups.size());
+}
+
+// Ranks that take no part contribute nothing.
+void TimedCase::count_messages() {
+  std::vector<std::uint64_t> mine;
+  if (plan_.messages) {
+    const MessageTotals& own = plan_.messages->totals;
+    mine = {static_cast<std::uint64_t>(own.iterations), own.bytes, own.nans, own.infinities};
+  }
+  for (const std::string& bytes : ranks_.control().all_gather(to_bytes(mine))) {
+    const auto theirs = from_bytes<std::uint64_t>(bytes);
+    if (theirs.empty()) continue;
+    if (!result_.messages) result_.messages.emplace();
+    MessageTotals& all = *result_.messages;
+    all.iterations += static_cast<std::int64_t>(theirs[0]);
+    all.bytes += theirs[1];
+    all.nans += theirs[2];
+    all.infinities += theirs[3];
+  }
+}
+
+}  // namespace mergewise

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs the passes of one case on all ranks: its verification, its warm-up, its timed blocks and its
+// timeline. The caller decides when each of them runs, and how many steps are timed.
+#pragma once
+
+#include "bench/runtime/timing/benchmark_case.hpp"
+
+#include <functional>
+
+namespace mergewise {
+
+/// The steps of a pass that records events. The first one follows a barrier, and is left out.
+inline constexpr int kSpanIterations = 4;
+
+/// All ranks must make the same calls. The passes throw BackendError if a rank or a collective
+/// fails. All but verify() and count_messages() need a verified case.
+class TimedCase {
+ public:
+  /// Prepares the plan on the case's own replayer, or else on `common`, which is null on ranks that
+  /// only follow. The passes write to `result`. All references must outlive this object.
+  TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& asked,
+            const BenchmarkSettings& settings, BenchmarkCaseResult& result);
+
+  /// Runs one step on known gradients, whose duration is the first estimate. A wrong sum fails the
+  /// case on all ranks. `twin` is the result of an earlier case with the same plan, or null.
+  void verify(const BenchmarkCaseResult* twin = nullptr);
+
+  struct WarmupHooks {
+    std::function<bool()> has_time = [] { return true; };  ///< for another block
+    std::function<void()> after_block = [] {};
+  };
+  /// Runs blocks until their medians agree, as `settings.warmup` says.
+  void warm_up(const WarmupHooks& hooks);
+  /// Runs a block of at most `max_steps` steps, and adds them to the samples. Profilers get `index`
+  /// through `settings.while_measuring`.
+  void time_block(int max_steps, std::size_t index = 0);
+  /// Times how long the host needs to enqueue a step. It gives up once less than `reserve_ns` of
+  /// the budget is left.
+  void time_enqueueing(Nanoseconds reserve_ns);
+  /// Times steps with the plan's graph and without it.
+  void compare_launches();
+  /// Records the breakdown and the timeline from this many steps. It needs samples.
+  void record_spans(int steps);
+  /// Checks the breakdown against what the device itself records. `alone` is the plan of compute
+  /// alone, which the first call observes into `alone_observed`.
+  void observe_activity(PreparedPlan& alone, std::optional<Observation>& alone_observed);
+  /// Sums what the compressor has sent since the verification over the ranks.
+  void count_messages();
+
+  /// Returns whether a step is so long that it averages out short disturbances itself.
+  [[nodiscard]] bool has_long_steps() const;
+  [[nodiscard]] Nanoseconds block_time() const { return result_.estimate_ns * block(); }
+  /// Estimates the time of compare_launches().
+  [[nodiscard]] Nanoseconds launches_time() const;
+
+ private:
+  [[nodiscard]] int block() const { return ranks_.block_of(result_.estimate_ns); }
+  [[nodiscard]] int half_block() const { return (block() + 1) / 2; }
+  void begin_pass(const char* phase, const char* range, std::function<void()> while_running = {});
+  [[nodiscard]] LinkCounts link_counts() const;
+  [[nodiscard]] Nanoseconds overrun_between(const LinkCounts& before, const LinkCounts& after,
+                                            std::size_t steps) const;
+
+  Lockstep& ranks_;
+  Replayer* const replayer_;
+  const BenchmarkCase& asked_;
+  const BenchmarkSettings& settings_;
+  BenchmarkCaseResult& result_;
+  PreparedPlan plan_;
+};
+
+}  // namespace mergewise
