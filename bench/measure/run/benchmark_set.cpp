@@ -15,8 +15,22 @@
 namespace mergewise {
 namespace {
 
-std::vector<BenchmarkCase> cases_of(const PlannedSet& set, const std::string& range,
-                                    const std::vector<Replay>& swept) {
+std::string running_medians(const std::vector<std::string>& labels, const BenchmarkResult& so_far) {
+  std::string text;
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    const BenchmarkCaseResult& measured = so_far.cases[i];
+    const auto& samples = measured.samples_ns.empty() ? measured.warmup_ns : measured.samples_ns;
+    if (samples.empty()) continue;
+    text +=
+        fmt::format("{}{} {}", text.empty() ? "" : "  ", labels[i], human_time(median(samples)));
+  }
+  return text;
+}
+
+}  // namespace
+
+std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::string& range,
+                                           const std::vector<Replay>& swept) {
   const std::vector<std::string> labels = set.labels();
   std::vector<BenchmarkCase> cases;
   for (std::size_t i = 0; i < labels.size(); ++i) {
@@ -35,7 +49,7 @@ std::vector<BenchmarkCase> cases_of(const PlannedSet& set, const std::string& ra
   return cases;
 }
 
-BenchmarkSettings settings_of(const RunSettings& run, const PlannedSet& set, const Budget& budget) {
+BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& set, const Replay& replay, const Budget& budget) {
   const RunConfig& config = run.config;
   BenchmarkSettings settings;
   settings.title = set.asked.title_with_ranks();
@@ -67,30 +81,16 @@ BenchmarkSettings settings_of(const RunSettings& run, const PlannedSet& set, con
   settings.real_compute = run.real_compute;
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
+  if (replay.link != nullptr) settings.link_counts = [link = replay.link] { return link->counts(); };
   return settings;
 }
-
-std::string running_medians(const std::vector<std::string>& labels, const BenchmarkResult& so_far) {
-  std::string text;
-  for (std::size_t i = 0; i < labels.size(); ++i) {
-    const BenchmarkCaseResult& measured = so_far.cases[i];
-    const auto& samples = measured.samples_ns.empty() ? measured.warmup_ns : measured.samples_ns;
-    if (samples.empty()) continue;
-    text +=
-        fmt::format("{}{} {}", text.empty() ? "" : "  ", labels[i], human_time(median(samples)));
-  }
-  return text;
-}
-
-}  // namespace
 
 Samples benchmark_set(Testbed& testbed, const PlannedSet& set, const Replay& replay,
                       const std::vector<Replay>& swept, const Budget& budget,
                       const std::function<void(const BenchmarkResult&)>& so_far) {
-  BenchmarkSettings settings = settings_of(testbed.settings, set, budget);
+  BenchmarkSettings settings = benchmark_settings(testbed.settings, set, replay, budget);
   if (testbed.settings.config.activity)
     settings.watch_activity = std::bind_front(&Backend::watch, &testbed.backend);
-  if (replay.link != nullptr) settings.link_counts = [&] { return replay.link->counts(); };
   std::vector<GpuClocks> clocks(set.strategies.size());
   settings.while_measuring = [&](std::size_t i) { clocks[i].add(testbed.backend.read_clocks()); };
   const std::vector<std::string> labels = set.labels();
@@ -102,7 +102,7 @@ Samples benchmark_set(Testbed& testbed, const PlannedSet& set, const Replay& rep
                           progress.time_left_ns < 1e17 ? progress.time_left_ns : 0);
   };
   Samples samples{benchmark_plans(testbed.control, replay.replayer.get(),
-                                  cases_of(set, settings.range, swept), settings, observe)};
+                                  benchmark_cases(set, settings.range, swept), settings, observe)};
   if (samples.benchmark.interrupted) throw StoppedBySignal();
   if (testbed.settings.on_gpus()) samples.clocks = gather_clocks(testbed.control, clocks);
   return samples;

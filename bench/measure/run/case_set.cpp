@@ -17,7 +17,16 @@ std::string id_of(const LoadedWorkload& job, int ranks, const ChoiceConfig& comp
 }
 
 std::size_t CaseSet::plan_count() const {
-  return strategies.size() + job->commands.size() + (stored() ? stored()->plans.size() : 0);
+  return strategies.size() + stored_plans.size() + commands.size();
+}
+
+std::vector<CaseSet> CaseSet::single_cases() const {
+  const CaseSet empty{job, ranks, compressor, spec, simulated_cost};
+  std::vector<CaseSet> sets;
+  for (const ChoiceConfig& strategy : strategies) sets.emplace_back(empty).strategies = {strategy};
+  for (const ReadyPlan& plan : stored_plans) sets.emplace_back(empty).stored_plans = {plan};
+  for (const StrategyCommand& command : commands) sets.emplace_back(empty).commands = {command};
+  return sets;
 }
 
 std::string CaseSet::title() const {
@@ -33,6 +42,8 @@ CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
               compressor_spec(compressor.id, compressor.options, config.seed),
               simulated_compressor_cost(config, job, ranks, compressor)};
   if (job.stored.empty()) set.strategies = strategies_of(config, job, compressor);
+  if (const StoredSet* const stored = set.stored()) set.stored_plans = stored->plans;
+  set.commands = job.commands;
   return set;
 }
 

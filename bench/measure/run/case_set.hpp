@@ -23,6 +23,8 @@ struct CaseSet {
   CompressorSpec spec{};                           ///< with the run's seed
   std::optional<CompressorCost> simulated_cost{};  ///< what steps wait for instead of kernels
   std::vector<ChoiceConfig> strategies{};          ///< none if a result's plans are repeated
+  std::vector<ReadyPlan> stored_plans{};           ///< of that result
+  std::vector<StrategyCommand> commands{};
 
   [[nodiscard]] const StoredSet* stored() const { return job->stored_set(ranks, compressor); }
   [[nodiscard]] std::optional<LinkWaits> waits() const {
@@ -31,6 +33,8 @@ struct CaseSet {
   }
   /// Counts the plans of the strategies, of commands and of a repeated result.
   [[nodiscard]] std::size_t plan_count() const;
+  /// Returns a set for each of these plans, which has only that one.
+  [[nodiscard]] std::vector<CaseSet> single_cases() const;
   /// Names the set in messages: "resnet50 with topk, comm_ratio 2".
   [[nodiscard]] std::string title() const;
   [[nodiscard]] std::string title_with_ranks() const;

@@ -5,9 +5,8 @@
 #include "bench/measure/calibration/compression_error.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/benchmark_set.hpp"
-#include "bench/measure/run/calibrated_costs.hpp"
 #include "bench/measure/run/plan_sensitivity.hpp"
-#include "bench/measure/run/rank_planners.hpp"
+#include "bench/measure/run/set_preparer.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
@@ -44,25 +43,14 @@ void keep_environment(const Testbed& testbed, ResultWriter* writer) {
     writer->set_environment(environment_of(testbed.backend));
 }
 
-// A compressor that cannot send rules out every plan of its set.
-auto refusal_for(const CaseSet& set, const RankGroup& group) {
-  return [&group, of_set = group.refusal(set.compressor)](const std::vector<Collective>& needed) {
-    return of_set.empty() ? group.refusal(needed) : of_set;
-  };
-}
-
-void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, Budget& budget,
+void measure_set(const CaseSet& set, Testbed& testbed, SetPreparer& preparer, Budget& budget,
                  ResultWriter* writer, const PipelineOptions& options) {
-  if (set.job->ratio) check_budget(testbed.settings.config, set.job->workload);
-  testbed.announce(set.title_with_ranks() + ": preparing");
-  const Replay replay = testbed.make_replay(set);
-  const SetCosts measured = costs.measure(set, replay);
+  const Replay replay = preparer.load(set);
+  const SetCosts measured = preparer.measure_costs(set, replay);
   budget.prepared();
 
-  Planners planners = planners_on_ranks(testbed, set, replay, budget);
-  planners.refusal = refusal_for(set, testbed.group());
-  if (options.choose) planners.search = {};
-  PlannedSet planned = plan_cases(set, measured, planners);
+  PlannedSet planned = preparer.plan(
+      set, measured, replay, options.choose ? Search::kByPrediction : Search::kAsConfigured);
   if (options.choose) options.choose(planned, testbed.has_clock());
   if (writer) annotate(planned, testbed, *writer, options.training_fits);
   const std::vector<Replay> swept = testbed.add_swept_cases(planned, replay);
@@ -81,15 +69,10 @@ void measure_set(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs, B
 
 // Records a set whose ratio is out of reach, whose compressor cannot send, or for which the budget
 // has no time.
-void record_unmeasured(const CaseSet& set, Testbed& testbed, CalibratedCosts& costs,
+void record_unmeasured(const CaseSet& set, Testbed& testbed, SetPreparer& preparer,
                        ResultWriter* writer) {
   if (!writer) return;
-  const auto not_started = [](const StrategyCommand& command, const Profile&) {
-    return ReadyPlan{command.name, {}, "the budget ran out before its command was started"};
-  };
-  const PlannedSet planned =
-      plan_cases(set, costs.known(set),
-                 {.command = not_started, .refusal = refusal_for(set, testbed.group())});
+  const PlannedSet planned = preparer.plan_unmeasured(set);
   const SetRecords records{testbed.settings, planned, testbed.site_of(set, planned.costs.profile)};
   Samples nothing;
   nothing.benchmark.cases.resize(planned.strategies.size());
@@ -99,12 +82,12 @@ void record_unmeasured(const CaseSet& set, Testbed& testbed, CalibratedCosts& co
 }
 
 // The first open set of a model searches the batches of all its jobs.
-std::set<std::size_t> sets_that_search(const std::vector<CaseSet>& sets, const RatioJobs& jobs) {
+std::set<std::size_t> sets_that_search(const std::vector<CaseSet>& sets, SetPreparer& preparer) {
   std::set<std::string> models;
   std::set<std::size_t> first_sets;
   for (std::size_t i = 0; i < sets.size(); ++i) {
-    const LoadedWorkload& job = *sets[i].job;
-    if (jobs.needs_search(job) && models.insert(job.workload.name).second) first_sets.insert(i);
+    if (preparer.needs_batch_search(sets[i]) && models.insert(sets[i].job->workload.name).second)
+      first_sets.insert(i);
   }
   return first_sets;
 }
@@ -116,7 +99,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
   const RunConfig& config = testbed.settings.config;
   std::vector<CaseSet> sets = list_sets(testbed.settings, options.finished);
   Budget budget(config, guess_needs(config, sets));
-  CalibratedCosts costs(testbed, budget);
+  SetPreparer preparer(testbed, budget);
   testbed.check_memory();
   const auto starts = [&](bool new_ranks) {
     return from_rank0(testbed.control, int{budget.start_set(new_ranks)}) != 0;
@@ -126,27 +109,26 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
     const bool new_ranks = set->ranks != testbed.ranks();
     if (!starts(new_ranks)) break;
     if (new_ranks) {
-      testbed.connect(set->ranks, budget.calibration_share());
-      costs.calibrate(sets, options.fits);
-      budget.calibrated(guess_needs(config, sets), sets_that_search(sets, costs.ratio_jobs()));
+      preparer.connect(set->ranks, sets, options.fits);
+      budget.calibrated(guess_needs(config, sets), sets_that_search(sets, preparer));
     }
-    if (costs.ratio_jobs().needs_search(*set->job)) {
-      const nlohmann::json fitted = costs.ratio_jobs().search(*set->job);
+    if (preparer.needs_batch_search(*set)) {
+      const nlohmann::json fitted = preparer.search_batches(*set);
       if (writer) writer->add_fitted_jobs(fitted);
       budget.searched(guess_needs(config, sets));
       if (!starts(false)) break;
     }
-    if (is_skipped(set->job->ratio) || !testbed.group().refusal(set->compressor).empty()) {
-      record_unmeasured(*set, testbed, costs, writer);
-      budget.finish_set({}, {});
+    if (preparer.can_run(*set)) {
+      measure_set(*set, testbed, preparer, budget, writer, options);
     } else {
-      measure_set(*set, testbed, costs, budget, writer, options);
+      record_unmeasured(*set, testbed, preparer, writer);
+      budget.finish_set({}, {});
     }
     options.after_set();
   }
   // The advice for a job must know which of its compressors are missing.
   for (; set != sets.end() && set->job == set[-1].job && set->ranks == set[-1].ranks; ++set)
-    record_unmeasured(*set, testbed, costs, writer);
+    record_unmeasured(*set, testbed, preparer, writer);
   BudgetShortfall shortfall = budget.shortfall();
   for (; set != sets.end(); ++set)
     shortfall.unstarted_cases += set->plan_count() * (1 + config.nccl_sweep.size());

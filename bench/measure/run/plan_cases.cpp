@@ -87,8 +87,8 @@ PlannedSet plan_cases(const CaseSet& set, SetCosts costs, const Planners& planne
   Optima optima(model);
   for (const ChoiceConfig& choice : set.strategies)
     add_strategy(planned, choice, model, optima, planners);
-  auto ready = set.stored() ? set.stored()->plans : std::vector<ReadyPlan>();
-  for (const StrategyCommand& command : set.job->commands) {
+  std::vector<ReadyPlan> ready = set.stored_plans;
+  for (const StrategyCommand& command : set.commands) {
     ready.push_back(is_skipped(set.job->ratio)
                         ? ReadyPlan{command.name, {}, set.job->ratio->skipped}
                         : planners.command(command, planned.costs.profile));

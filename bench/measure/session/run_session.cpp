@@ -3,6 +3,7 @@
 
 #include "bench/core/standard_output.hpp"
 #include "bench/distributed/control/control_plane.hpp"
+#include "bench/measure/session/rank_session.hpp"
 #include "bench/measure/session/result_text.hpp"
 #include "bench/measure/session/resume_session.hpp"
 #include "bench/measure/session/shutdown.hpp"
@@ -13,7 +14,6 @@
 #include "bench/result/resume.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
-#include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/run_text.hpp"
 
@@ -31,10 +31,8 @@
 namespace mergewise {
 namespace {
 
-// Only rank 0 calls this, so each warning is printed once.
 std::unique_ptr<ResultWriter> start_result(const RunConfig& config, const Backend& backend,
                                            const SessionOptions& options) {
-  std::fputs(variable_warnings(config.device).c_str(), stderr);
   Result result;
   result.name = config.name;
   *result.environment = environment_of(backend);
@@ -109,12 +107,6 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
                       options.format == "table" ? STDOUT_FILENO : STDERR_FILENO);
 }
 
-RunSettings on_these_hosts(const RunSettings& asked, const ControlPlane& control) {
-  RunConfig config = asked.config;
-  if (config.link && config.link->only_on_one_host && !control.single_host()) config.link.reset();
-  return {config, asked.workloads};
-}
-
 // Returns the sets that are finished already, or why the config cannot run on these ranks.
 ResumeState start_or_resume(const RunSettings& settings, ControlPlane& control, Backend& backend,
                             ResultWriter* writer, const SessionOptions& options) {
@@ -158,62 +150,50 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
                      const Rendezvous& rendezvous, const NetworkOptions& network,
                      const SessionOptions& options) {
   const RunConfig& config = asked.config;
-  const auto backend = make_backend(config.device, identity, gpu_options(config));
   std::unique_ptr<ResultWriter> writer;
-  ShutdownHandler shutdown(identity.rank, options.local_launch, options.out / "result.json",
-                           network.timeout_ns);
-  shutdown.remove_rendezvous_dir_at_exit(rendezvous);
+  RankSession session(asked, {identity, rendezvous, network, options.local_launch},
+                      options.out / "result.json");
   if (identity.rank == 0) {
-    writer = start_result(config, *backend, options);
-    shutdown.set_writer(writer.get());
+    writer = start_result(config, session.backend(), options);
+    session.shutdown().set_writer(writer.get());
   }
-  auto control = ControlPlane::connect(identity, rendezvous, network,
-                                       [&](const RankFailure& failure) { shutdown.fail(failure); });
-  shutdown.remove_rendezvous_dir(rendezvous);
-  const RunSettings settings = on_these_hosts(asked, *control);
-  const auto after_set = [&] { share_table(*control, writer.get(), shutdown, options); };
+  session.connect();
+  ControlPlane& control = session.control();
+  const RunSettings& settings = session.settings();
+  const auto after_set = [&] { share_table(control, writer.get(), session.shutdown(), options); };
+  const auto keep_environment = [&] {
+    if (writer) writer->set_environment(environment_of(session.backend()));
+  };
   ResumeState resumed;
-  try {
-    resumed = start_or_resume(settings, *control, *backend, writer.get(), options);
+  session.guarded([&] {
+    resumed = start_or_resume(settings, control, session.backend(), writer.get(), options);
     if (!resumed.finished.empty()) after_set();
-  } catch (const std::exception& error) {
-    shutdown.fail(control->report_failure(error.what()));
-  }
-  if (!resumed.error.empty()) {
-    if (writer || !options.local_launch) throw InputError(resumed.error);
-    return ExitCode::kBadInput;
-  }
-  std::string last_error;
+  });
+  if (!resumed.error.empty()) return session.refuse(resumed.error);
   BudgetShortfall shortfall;
-  try {
-    try {
-      Testbed testbed(settings, *control, network, *backend);
-      shortfall = measure_sets(testbed, writer.get(),
-                               {resumed.finished, earlier_fits(*control, writer.get(), options),
-                                options.choose, after_set, options.advisor.training_fits});
-    } catch (const StoppedBySignal&) {
-      if (writer) writer->set_environment(environment_of(*backend));
-      shutdown.stop_together(*control);
-    }
-    if (writer) {
-      writer->set_environment(environment_of(*backend));
-      writer->complete(options.advisor, shortfall.unstarted_cases == 0);
-    }
+  const auto measure = [&](Testbed& testbed) {
+    shortfall = measure_sets(testbed, writer.get(),
+                             {resumed.finished, earlier_fits(control, writer.get(), options),
+                              options.choose, after_set, options.advisor.training_fits});
+  };
+  session.measure(measure, keep_environment);
+  std::string last_error;
+  session.guarded([&] {
+    keep_environment();
+    if (writer) writer->complete(options.advisor, shortfall.unstarted_cases == 0);
     // No rank reports success before the result is on disk.
-    last_error = control->broadcast(writer ? writer->last_error() : "");
-  } catch (const std::exception& error) {
-    shutdown.fail(control->report_failure(error.what()));
-  }
+    last_error = control.broadcast(writer ? writer->last_error() : "");
+  });
   if (!writer && !last_error.empty() && !options.local_launch) throw BackendError(last_error);
   if (!writer) return last_error.empty() ? ExitCode::kOk : ExitCode::kRunFailed;
   if (const auto code = print_conclusion(*writer, settings, options)) {
-    control.reset();
+    session.disconnect();
     warn_if_incomplete(writer->snapshot(), config, shortfall, !options.model_fingerprints.empty());
     if (options.afterwards && writer->saved())
       options.afterwards(writer->file("result"), options.format);
     return *code;
   }
-  shutdown.fail({.message = "cannot write to standard output"});
+  session.shutdown().fail({.message = "cannot write to standard output"});
 }
 
 }  // namespace mergewise
