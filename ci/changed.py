@@ -85,6 +85,7 @@ RULES: dict[str, list[str]] = {
     "bench/runtime/*": [*MEASURING, "tsan"],
     "bench/distributed/*": [*MEASURING, "tsan"],
     "bench/cli/*": [*MEASURING, *PAGES, *PACKAGES, *MODELS, *PLANS_IN_TRAINING],
+    "bench/steps/*": [*MEASURING, *PACKAGES],
     "bench/micro/*": [*GPU, "tests/tracking/*"],
     "bench/experiments/*": [
         "ci/tests/test_beside_ddp.py",

@@ -87,6 +87,7 @@ ALLOWED = {
     "bench/measure/repeat": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],
     "bench/measure/selftest": ["bench/core", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, LAUNCH, BACKEND],
+    "bench/steps": [*PLANNING, *REPLAYING, "bench/loaders", RESULT, VERDICT, BACKEND, CLUSTER_CHECK, TIMING, RUN, SESSION],
     "bench/cli/help": "*",
     "bench/cli/options": "*",
     "bench/cli/plan": "*",
@@ -119,7 +120,7 @@ VENDORS = {
     "hwloc": (r"hwloc(/|\.h)", r"PkgConfig::HWLOC|hwloc", ["bench/result"]),
     "yaml-cpp": (r"yaml-cpp/", r"yaml-cpp", ["bench/config"]),
     "CLI11": (r"CLI/", r"CLI11", ["bench/cli"]),
-    "Google Benchmark": (r"benchmark/benchmark\.h", r"benchmark::", ["bench/micro"]),
+    "Google Benchmark": (r"benchmark/benchmark\.h", r"benchmark::", ["bench/micro", "bench/steps"]),
     "GoogleTest": (r"(gtest|gmock)/", r"GTest::", []),
 }
 

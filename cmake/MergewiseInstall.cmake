@@ -4,6 +4,9 @@
 include(CMakePackageConfigHelpers)
 
 install(TARGETS mergewise_installed)
+if(TARGET mergewise_steps_installed)
+  install(TARGETS mergewise_steps_installed)
+endif()
 # Messages cite the manual as docs/NAME.md. Its table of contents is in README.md.
 install(SCRIPT ${CMAKE_CURRENT_LIST_DIR}/MergewiseInstallManual.cmake)
 

@@ -53,9 +53,10 @@ endif()
 
 # The linker keeps the first copy of a template that several libraries use, and that copy must be optimized. From an
 # archive it would also leave out an edited source that only the GPU module calls.
+get_property(programs GLOBAL PROPERTY mergewise_programs)
 foreach(library kernels strategies plan cost stats collective replay timing traces_reader device control config
                 calibration net core nvtx workloads merged_files merged_sessions)
-  foreach(program mergewise_program mergewise_installed)
+  foreach(program ${programs})
     target_sources(${program} PRIVATE $<TARGET_OBJECTS:mergewise_${library}>)
   endforeach()
 endforeach()

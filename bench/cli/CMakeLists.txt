@@ -38,6 +38,7 @@ mergewise_library(cli
     run_advisor.cpp
     run_arguments.cpp
     run_command.cpp
+    run_options.cpp
     run_source.cpp
     selftest_command.cpp
     simulate_command.cpp
@@ -48,22 +49,34 @@ mergewise_library(cli
           mergewise::recommend mergewise::diagnose mergewise::traces_diagnosis mergewise::traces_reader
   PRIVATE fmt::fmt CLI11::CLI11)
 
-# The binary is linked twice, because the installed one must not contain the checkout's path.
-add_executable(mergewise_program main.cpp)
-add_executable(mergewise_installed main.cpp ../loaders/source_directory.cpp)
-target_compile_definitions(mergewise_installed PRIVATE MERGEWISE_SOURCE_DIRECTORY="")
-set_target_properties(mergewise_program mergewise_installed PROPERTIES OUTPUT_NAME mergewise)
-set_target_properties(mergewise_installed PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-foreach(program mergewise_program mergewise_installed)
-  target_link_libraries(${program} PRIVATE mergewise::cli)
-endforeach()
-add_dependencies(mergewise mergewise_program mergewise_installed)
+# mergewise_add_program(TARGET NAME MAIN [LIBRARY...]): links the program NAME twice, as TARGET_program and as
+# TARGET_installed, because the installed one must not contain the checkout's path.
+function(mergewise_add_program target name main)
+  add_executable(${target}_program ${main})
+  add_executable(${target}_installed ${main} ../loaders/source_directory.cpp)
+  set_target_properties(${target}_installed PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+  target_compile_definitions(${target}_installed PRIVATE MERGEWISE_SOURCE_DIRECTORY="")
+  foreach(program ${target}_program ${target}_installed)
+    set_target_properties(${program} PROPERTIES OUTPUT_NAME ${name})
+    target_link_libraries(${program} PRIVATE ${ARGN} mergewise::cli)
+    set_property(GLOBAL APPEND PROPERTY mergewise_programs ${program})
+    add_dependencies(mergewise ${program})
+  endforeach()
+  # The modules of bench/runtime/backend resolve all non-CUDA symbols from the binary.
+  foreach(module mergewise_gpu mergewise_cupti)
+    if(TARGET ${module})
+      set_target_properties(${target}_program ${target}_installed PROPERTIES ENABLE_EXPORTS ON)
+      add_dependencies(${target}_installed ${module})
+    endif()
+  endforeach()
+endfunction()
+
+mergewise_add_program(mergewise mergewise main.cpp)
 add_dependencies(mergewise_installed mergewise_capi)  # The compression hook's libraries are installed with the binary.
 
-# The modules of bench/runtime/backend resolve all non-CUDA symbols from the binary.
-foreach(module mergewise_gpu mergewise_cupti)
-  if(TARGET ${module})
-    set_target_properties(mergewise_program mergewise_installed PROPERTIES ENABLE_EXPORTS ON)
-    add_dependencies(mergewise_installed ${module})
-  endif()
-endforeach()
+if(TARGET mergewise::steps)
+  add_library(mergewise_steps_main OBJECT steps_main.cpp)
+  target_link_libraries(mergewise_steps_main PUBLIC mergewise::cli mergewise::steps PRIVATE fmt::fmt CLI11::CLI11)
+  mergewise_untimed(mergewise_steps_main)
+  mergewise_add_program(mergewise_steps mergewise_steps $<TARGET_OBJECTS:mergewise_steps_main> mergewise::steps)
+endif()

@@ -91,29 +91,6 @@ void accept_units(CLI::Option& option) {
   });
 }
 
-// Makes keyword values case-insensitive, and strips leading zeros from integers, since CLI11 would
-// read 032 as octal.
-void normalize_values(CLI::App& command) {
-  const std::set<std::string> words{"KIND",      "paper",         "--format",   "--device",
-                                    "--buffers", "--collectives", "--variants", "--nvtx",
-                                    "--export",  "--grad-dtype",  "SHELL",      "--arithmetic",
-                                    "--only",    "--transport",   "--node-link"};
-  for (CLI::Option* option : command.get_options()) {
-    if (words.contains(option->get_name()))
-      option->transform([](const std::string& word) { return as_id(word); });
-    const std::string type = option->get_type_name();
-    if (type.starts_with("FLOAT")) accept_units(*option);
-    if (!type.starts_with("INT") && !type.starts_with("UINT")) continue;
-    option->transform([](std::string text) {
-      const std::size_t first = std::min(text.find_first_not_of(" \t+-"), text.size());
-      while (text[first] == '0' && text[first + 1] >= '0' && text[first + 1] <= '9')
-        text.erase(first, 1);
-      return text;
-    });
-  }
-  for (CLI::App* below : command.get_subcommands({})) normalize_values(*below);
-}
-
 void add_commands(CLI::App& app, Action& action) {
   app.set_help_flag("-h,--help", "Print this help");
   app.set_version_flag("-V,--version", MERGEWISE_VERSION, "Print the version");
@@ -163,24 +140,6 @@ std::vector<std::string> without_thousands_separators(std::vector<std::string> w
   return words;
 }
 
-// Parsing sets `action`, by the callback of the chosen command. Throws InputError for bad usage.
-void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& action) {
-  if (const std::string unknown = unknown_command(app, words); !unknown.empty()) {
-    throw InputError(unknown);
-  }
-  try {
-    const std::vector<std::string> plain = without_thousands_separators(words);
-    app.parse(std::vector(plain.rbegin(), plain.rend()));
-    if (needs_reserved_output(chosen_command(app))) reserve_standard_output();
-  } catch (const CLI::CallForHelp&) {
-    action = print_action(help_text(chosen_command(app)));
-  } catch (const CLI::CallForVersion&) {
-    action = print_action(MERGEWISE_VERSION "\n");
-  } catch (const CLI::ParseError& error) {
-    throw InputError(usage_error(chosen_command(app), error));
-  }
-}
-
 ExitCode run_words(const std::vector<std::string>& words) {
   Action action = python_action(words);
   if (action) return action();
@@ -198,6 +157,44 @@ ExitCode run_words(const std::vector<std::string>& words) {
 }
 
 }  // namespace
+
+void normalize_values(CLI::App& command) {
+  const std::set<std::string> words{"KIND",      "paper",         "--format",   "--device",
+                                    "--buffers", "--collectives", "--variants", "--nvtx",
+                                    "--export",  "--grad-dtype",  "SHELL",      "--arithmetic",
+                                    "--only",    "--transport",   "--node-link"};
+  for (CLI::Option* option : command.get_options()) {
+    if (words.contains(option->get_name()))
+      option->transform([](const std::string& word) { return as_id(word); });
+    const std::string type = option->get_type_name();
+    if (type.starts_with("FLOAT")) accept_units(*option);
+    if (!type.starts_with("INT") && !type.starts_with("UINT")) continue;
+    option->transform([](std::string text) {
+      const std::size_t first = std::min(text.find_first_not_of(" \t+-"), text.size());
+      while (text[first] == '0' && text[first + 1] >= '0' && text[first + 1] <= '9')
+        text.erase(first, 1);
+      return text;
+    });
+  }
+  for (CLI::App* below : command.get_subcommands({})) normalize_values(*below);
+}
+
+void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& action) {
+  if (const std::string unknown = unknown_command(app, words); !unknown.empty()) {
+    throw InputError(unknown);
+  }
+  try {
+    const std::vector<std::string> plain = without_thousands_separators(words);
+    app.parse(std::vector(plain.rbegin(), plain.rend()));
+    if (needs_reserved_output(chosen_command(app))) reserve_standard_output();
+  } catch (const CLI::CallForHelp&) {
+    action = print_action(help_text(chosen_command(app)));
+  } catch (const CLI::CallForVersion&) {
+    action = print_action(MERGEWISE_VERSION "\n");
+  } catch (const CLI::ParseError& error) {
+    throw InputError(usage_error(chosen_command(app), error));
+  }
+}
 
 void add_format_option(CLI::App& command, std::string& format) {
   command.add_option("--format", format, "Output format")
@@ -244,14 +241,16 @@ void print_notes(const std::vector<std::string>& notes) {
   for (const std::string& note : notes) print_message("note: " + note);
 }
 
-int run_program(int argc, const char* const* argv) {
+int run_main(const Action& action) {
   set_terminal_columns(detect_terminal_columns());
   set_model_note_handler([](const std::string& note) {
     if (!local_launch()) print_notes({note});
   });
-  return static_cast<int>(run_action([&] {
-    return run_words(normalize_help_request({argv + 1, argv + argc}));
-  }));
+  return static_cast<int>(run_action(action));
+}
+
+int run_program(int argc, const char* const* argv) {
+  return run_main([&] { return run_words(normalize_help_request({argv + 1, argv + argc})); });
 }
 
 }  // namespace mergewise

@@ -54,8 +54,16 @@ void add_json_flag(CLI::App& command, std::string& format);
 /// Adds `--framework`, which leaves `framework` empty unless it is given.
 void add_framework_option(CLI::App& command, std::optional<Framework>& framework);
 
-/// Parses the command line and runs the subcommand. Any exception becomes one message on stderr and
-/// an exit code.
+/// Makes keyword values case-insensitive, and strips leading zeros from integers, since CLI11 would
+/// read 032 as octal. Call it after all options are added.
+void normalize_values(CLI::App& command);
+/// Parses the words after the program's name. That sets `action`, by the callback of the chosen
+/// command or to print the help. Throws InputError for bad usage.
+void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& action);
+
+/// Runs the whole work of a program. Any exception becomes one message on stderr and an exit code.
+[[nodiscard]] int run_main(const Action& action);
+/// Parses the command line of `mergewise`, and runs the subcommand in that way.
 [[nodiscard]] int run_program(int argc, const char* const* argv);
 
 /// Throws InputError if writing one of `names` into `directory` would overwrite the config or a

@@ -3,15 +3,12 @@
 // starts local ranks or runs as one rank.
 #include "bench/cli/commands.hpp"
 #include "bench/cli/launches.hpp"
-#include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
-#include "bench/cli/options/link_option.hpp"
-#include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
-#include "bench/cli/options/strategy_flags.hpp"
 #include "bench/cli/own_command.hpp"
 #include "bench/cli/run_advisor.hpp"
 #include "bench/cli/run_arguments.hpp"
+#include "bench/cli/run_options.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
@@ -69,27 +66,6 @@ ExitCode run(const RunArguments& arguments) {
   return starts_ranks ? start_local_ranks(arguments, run) : run_as_rank(arguments, run);
 }
 
-// These options choose the compressors and the strategies of each job.
-void add_case_options(CLI::App& command, RunArguments& arguments) {
-  add_compressor_option(command, arguments.compressors,
-                        "Compressor to use instead of the config's (may be repeated)");
-  command
-      .add_option(
-          "--strategy", arguments.strategies,
-          "Strategies to measure, with any options that the config gives them, or to add to a "
-          "result.json")
-      ->delimiter(',');
-  add_bucket_caps_option(command, arguments.caps,
-                         "Measure DDP with each of these caps in MiB, as in 1,5,25, and with its "
-                         "default; other strategies only if --strategy names them");
-  command
-      .add_option("--option", arguments.options,
-                  "Option of each strategy that has it, as name=value; a list of numbers gives one "
-                  "case for each; may be repeated")
-      ->allow_extra_args(false);
-  add_strategy_command_options(command, arguments.own);
-}
-
 }  // namespace
 
 void add_run_command(CLI::App& app, Action& action) {
@@ -102,21 +78,13 @@ void add_run_command(CLI::App& app, Action& action) {
   command->add_option(
       "-o,--out,--output", arguments->out,
       "Directory for result.json, trace.json and report.html (default: out/<name of the config>)");
-  add_case_options(*command, *arguments);
-  add_ratio_option(*command, arguments->ratios);
-  add_link_option(*command, arguments->link);
-  add_device_option(*command, arguments->device,
-                    "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "
-                    "to all GPUs, without its emulated link");
+  add_benchmark_options(*command, *arguments);
   command->add_option("--budget", arguments->budget,
                       "Time limit, e.g. 150s or 10m; overrides the config");
   command
       ->add_option("--samples", arguments->samples,
                    "Measure at most this many steps of each case; overrides the config")
       ->check(CLI::Range(1, 1'000'000));
-  command->add_option("--nvtx", arguments->nvtx,
-                      "NVTX ranges for profilers: off, groups (buckets) or layers; overrides the "
-                      "config (docs/nsight.md)");
   command
       ->add_option("--launches", arguments->launches,
                    "Repeat the whole run this many times in new processes, and rank the "
@@ -134,8 +102,6 @@ void add_run_command(CLI::App& app, Action& action) {
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_case_format_option(*command, arguments->format);
-  add_model_options(*command, arguments->model, &arguments->lists);
-  add_accumulation_option(*command, arguments->model);
   add_rank_options(*command, arguments->rank,
                    "Start this many local ranks (default: the config's largest number), or measure "
                    "each number of a list; a config's own list stays unless this is one",

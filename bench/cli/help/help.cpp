@@ -58,9 +58,14 @@ std::string sections(const std::vector<HelpEntry>& entries) {
   return text;
 }
 
+// A program without commands has the help of a command.
+bool is_main_program(const CLI::App& command) {
+  return command.get_parent() == nullptr && !subcommand_names(command).empty();
+}
+
 std::vector<HelpEntry> command_entries(const CLI::App& command) {
   std::vector<HelpEntry> entries;
-  if (command.get_parent() == nullptr) {
+  if (is_main_program(command)) {
     for (const auto& [purpose, name, summary] : command_summaries()) {
       entries.push_back(
           {fmt::format("Commands to {}", purpose), std::string(name), std::string(summary)});
@@ -118,12 +123,12 @@ std::string synopsis(const CLI::App& command) {
 }
 
 std::string examples_section(const CLI::App& command) {
-  std::string text = "\nExamples:\n";
+  std::string text;
   for (const HelpExample& example : help_examples()) {
     if (full_name(command) != fmt::format("mergewise {}", example.command)) continue;
     text += fmt::format("  # {}\n  {}\n", example.comment, example.line);
   }
-  return text;
+  return text.empty() ? "" : "\nExamples:\n" + text;
 }
 
 // Returns "" if the binary was moved away from its data files.
@@ -225,11 +230,11 @@ std::string help_text(const CLI::App& command) {
   // Only the Python commands find regressions, and they print their own help.
   const std::string exit_codes = paragraphs(
       fmt::format("Exit codes: 0 success, {}2 bad input or usage, 3 run or verification failed.",
-                  command.get_parent() == nullptr ? "1 regression found, " : ""));
+                  is_main_program(command) ? "1 regression found, " : ""));
   std::string text = paragraphs(command.get_description() + ".") + "\nUsage: " + synopsis(command) +
                      "\n" + sections(command_entries(command)) + option_sections(command);
   if (!command.get_footer().empty()) text += "\n" + paragraphs(command.get_footer());
-  if (command.get_parent() != nullptr) {
+  if (!is_main_program(command)) {
     return text + examples_section(command) + "\n" + exit_codes;
   }
   return text + "\n" + paragraphs(kWhichCommand) + "\n" + exit_codes + manual_line() +

@@ -44,4 +44,9 @@ void Progress::end_line() {
   open_line_ = false;
 }
 
+void Progress::erase_line() {
+  if (open_line_) print_to_stderr("\r\x1b[K");
+  open_line_ = false;
+}
+
 }  // namespace mergewise

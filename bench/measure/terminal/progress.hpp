@@ -18,6 +18,8 @@ class Progress {
   void show(const std::string& where, const std::string& detail, Nanoseconds time_left);
   /// Ends the progress line, so that other output starts on a new one.
   void end_line();
+  /// Removes it instead, for output that alternates with the progress.
+  void erase_line();
 
  private:
   bool enabled_;

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/steps/machine_context.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/core/version.hpp"
+#include "bench/measure/cluster_check/rank_facts.hpp"
+#include "bench/result/facts.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
+
+namespace mergewise {
+namespace {
+
+std::string device_context(const RunSettings& settings, const nlohmann::json& environment) {
+  const bool is_virtual = !fact(environment, "/gpu/virtual_clock").is_null();
+  return fmt::format("{}, {}, {}{}", settings.config.device,
+                     fact_text(environment, settings.on_gpus() ? "/gpu/name" : "/processor/model"),
+                     settings.config.collective, is_virtual ? ", virtual clock" : "");
+}
+
+std::string compute_context(const RunSettings& settings) {
+  const RunConfig::Compute& compute = settings.config.compute;
+  if (settings.real_compute) return "real GEMMs in " + compute.precision;
+  const std::string gpu = std::filesystem::path(compute.accelerator).stem();
+  return fmt::format("simulated layers ({}){}", gpu,
+                     compute.simulated_compressors ? " and compressors" : "");
+}
+
+std::string link_context(const RunSettings& settings, const ControlPlane& control) {
+  const auto& link = settings.config.link;
+  if (!link) return control.single_host() ? "real, within one host" : "real, between hosts";
+  return fmt::format("emulated, {} us, {} Gbit/s{}", link->a_us, link->gbps,
+                     link->ranks > 0 ? ", for " + counted(link->ranks, "rank") : "");
+}
+
+}  // namespace
+
+std::map<std::string, std::string> machine_context(Testbed& testbed) {
+  const RunSettings& settings = testbed.settings;
+  const nlohmann::json environment = environment_of(testbed.backend);
+  const std::vector<int> layout = ranks_per_host(testbed.control.chosen_places());
+  std::map<std::string, std::string> context{
+      {"mergewise_version", MERGEWISE_VERSION},
+      {"mergewise_device", device_context(settings, environment)},
+      {"mergewise_compute", compute_context(settings)},
+      {"mergewise_link", link_context(settings, testbed.control)},
+      {"mergewise_hosts", fmt::format("{} with {} ranks", counted(std::ssize(layout), "host"),
+                                      fmt::join(layout, " + "))},
+      {"mergewise_host_names", hosts_text(testbed.control.chosen_hosts())},
+      {"mergewise_nccl", fact_text(environment, "/gpu/libraries/nccl")}};
+  std::erase_if(context, [](const auto& entry) { return entry.second.empty(); });
+  for (auto& [key, text] : context) text = excerpt(text, SIZE_MAX);
+  return context;
+}
+
+}  // namespace mergewise
