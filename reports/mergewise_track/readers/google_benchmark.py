@@ -28,6 +28,14 @@ class Context(Struct):
     caches: list[Cache] = []
     library_version: str | None = None
     library_build_type: str | None = None
+    # mergewise_steps adds these.
+    mergewise_device: str | None = None
+    mergewise_compute: str | None = None
+    mergewise_hosts: str | None = None
+    mergewise_link: str | None = None
+    mergewise_host_names: str | None = None
+    mergewise_nccl: str | None = None
+    mergewise_version: str | None = None
 
 
 class Entry(Struct):
@@ -98,17 +106,40 @@ def _of_benchmark(name: str, runs: list[Entry], machine: Fields, software: Field
     return found
 
 
+def _machine(context: Context) -> Fields:
+    """Returns what two files must share to be compared. A scheduler may give a job other hosts of the same kind."""
+    # The library omits the CPU model, and the clock rate varies between runs, so the caches identify the CPU.
+    caches = "/".join(str(cache.size >> 10) for cache in context.caches) or "unknown"
+    return nonempty_fields(
+        {
+            "processor": f"{context.num_cpus} CPUs, caches of {caches} KiB" if context.num_cpus else None,
+            "device": context.mergewise_device,
+            "compute": context.mergewise_compute,
+            "hosts": context.mergewise_hosts,
+            "network": context.mergewise_link,
+        }
+    )
+
+
+def _software(context: Context) -> Fields:
+    return nonempty_fields(
+        {
+            "host": context.host_name,
+            "Google Benchmark": context.library_version,
+            "build": context.library_build_type,
+            "host names": context.mergewise_host_names if context.mergewise_host_names != context.host_name else None,
+            "NCCL": context.mergewise_nccl,
+            "mergewise": context.mergewise_version,
+        }
+    )
+
+
 def measurements(raw: dict[str, object]) -> list[Measurement]:
     document = msgspec.convert(raw, Document)
     context = document.context
     if context.json_schema_version != 1:
         raise ValueError(f"its json_schema_version is {context.json_schema_version}, expected 1: update Mergewise")
-    # The file lacks the CPU model, and the clock rate varies between runs, so the caches identify the CPU.
-    caches = "/".join(str(cache.size >> 10) for cache in context.caches) or "unknown"
-    machine = {"processor": f"{context.num_cpus} CPUs, caches of {caches} KiB"} if context.num_cpus else {}
-    software = nonempty_fields(
-        {"host": context.host_name, "Google Benchmark": context.library_version, "build": context.library_build_type}
-    )
+    machine, software = _machine(context), _software(context)
     found = []
     for name, number, runs in _by_benchmark(document.benchmarks):
         for case in _of_benchmark(name, runs, machine, software):
