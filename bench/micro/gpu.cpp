@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Measures a GPU's peak GEMM and copy rates, and compares the compressors with them. A benchmark's
-// argument is the side of a square GEMM, or else the number of fp32 elements. Small sizes show the
-// launch overhead. Each rate is that of the fastest repetition, timed on the GPU.
+// size is the side of a square GEMM, or else the number of fp32 elements. Small sizes show the
+// launch overhead. A benchmark's time is that of its fastest repetition, timed on the GPU.
+#include "bench/core/child_process.hpp"
 #include "bench/device/cuda/cuda_device.hpp"
 #include "bench/micro/block_rig.hpp"
 #include "bench/micro/compressor_rig.hpp"
@@ -14,8 +15,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace mergewise {
@@ -23,69 +26,107 @@ namespace {
 
 constexpr int kRepetitions = 20;
 
-void gemm(benchmark::State& state, GemmPrecision precision) {
+void report_time(benchmark::State& state, double seconds) {
+  for ([[maybe_unused]] auto _ : state) state.SetIterationTime(seconds);
+}
+
+void gemm(benchmark::State& state, GemmPrecision precision, std::int64_t side) {
   const auto device = make_cuda_device();
   const MakeCompute make = [&](const std::vector<LayerWork>& layers) {
     return make_cuda_gemm_compute(*device, layers, {}, precision);
   };
-  double rate = 0;
-  for (auto _ : state) {
-    rate = gemm_ceiling(*device, make, {static_cast<int>(state.range())}, kRepetitions);
-  }
+  const std::vector<int> sizes{static_cast<int>(side)};
+  const double rate = gemm_ceiling(*device, make, sizes, kRepetitions);
+  const double flops = square_gemms(sizes).front().forward_flops();
+  report_time(state, flops / rate);
+  state.SetItemsProcessed(state.iterations() * static_cast<std::int64_t>(flops));
   state.counters["flop/s"] = rate;
 }
 
-void copy(benchmark::State& state) {
+// Its bytes are those that are read and those that are written.
+void copy(benchmark::State& state, std::int64_t elements) {
   const auto device = make_cuda_device();
-  double rate = 0;
-  for (auto _ : state) rate = copy_ceiling(*device, 4 * state.range(), kRepetitions);
+  const Bytes size = 4 * elements;
+  const double rate = copy_ceiling(*device, size, kRepetitions);
+  report_time(state, 2 * static_cast<double>(size) / rate);
+  state.SetBytesProcessed(state.iterations() * 2 * size);
   state.counters["bytes/s"] = rate;
 }
 
-// "bytes/s" counts the uncompressed gradient. "of copy" is the rate of the bytes that one pass must
-// move, relative to the rate of a plain copy.
-template <typename Rig, typename Work>
-void measure(benchmark::State& state, Rig& rig, const std::string& name, std::uint64_t moved,
-             const Work& work) {
-  const Bytes gradient = 4 * state.range();
-  const double ceiling = copy_ceiling(rig.device(), gradient, kRepetitions);
-  const double turns = best_rate(rig.device(), rig.stream(), 1, kRepetitions, work);
-  state.counters[name + " bytes/s"] = turns * static_cast<double>(gradient);
-  state.counters[name + " of copy"] = turns * static_cast<double>(moved) / ceiling;
-}
-
-void compressor(benchmark::State& state, const std::string& id) {
-  CompressorRig rig(id, static_cast<std::size_t>(state.range()));
-  for (auto _ : state) {
-    measure(state, rig, "compress", rig.compress_bytes(), [&] { rig.compress(); });
-    measure(state, rig, "decompress", rig.decompress_bytes(), [&] { rig.decompress(); });
-  }
-}
-
-void block_compressor(benchmark::State& state, const std::string& id) {
-  constexpr std::uint32_t kRanks = 8;
-  BlockRig rig(compressor_spec(id), static_cast<std::size_t>(state.range()), kRanks);
-  for (auto _ : state) {
-    for (const BlockRig::Stage& stage : rig.stages()) {
-      measure(state, rig, stage.name, stage.least_bytes, stage.enqueue);
+// A compressor whose buffers are set up, and whose stages have all run once.
+class ReadyCompressor {
+ public:
+  ReadyCompressor(const std::string& id, std::int64_t elements) : id_(id), elements_(elements) {
+    constexpr std::uint32_t kRanks = 8;
+    const auto count = static_cast<std::size_t>(elements);
+    if (compressor_spec(id).bits != 0) {
+      blocks_ = std::make_unique<BlockRig>(compressor_spec(id), count, kRanks);
+      stages_ = blocks_->stages();
+    } else {
+      messages_ = std::make_unique<CompressorRig>(id, count);
+      stages_ = {{"compress", messages_->compress_bytes(), [this] { messages_->compress(); }},
+                 {"decompress", messages_->decompress_bytes(), [this] { messages_->decompress(); }}};
     }
+    for (const BlockRig::Stage& stage : stages_) stage.enqueue();
+    stream().synchronize();
+  }
+
+  [[nodiscard]] bool is(const std::string& id, std::int64_t elements) const {
+    return id == id_ && elements == elements_;
+  }
+
+  // The bytes are those of the uncompressed gradient. "of copy" is the rate of the bytes that one
+  // pass must move, relative to the rate of a plain copy.
+  void measure(benchmark::State& state, const std::string& name) {
+    const BlockRig::Stage& stage = *std::ranges::find(stages_, name, &BlockRig::Stage::name);
+    const Bytes gradient = 4 * elements_;
+    const double ceiling = copy_ceiling(device(), gradient, kRepetitions);
+    const double turns = best_rate(device(), stream(), 1, kRepetitions, stage.enqueue);
+    report_time(state, 1 / turns);
+    state.SetBytesProcessed(state.iterations() * gradient);
+    state.counters[name + " bytes/s"] = turns * static_cast<double>(gradient);
+    state.counters[name + " of copy"] = turns * static_cast<double>(stage.least_bytes) / ceiling;
+  }
+
+ private:
+  Device& device() { return blocks_ ? blocks_->device() : messages_->device(); }
+  Stream& stream() { return blocks_ ? blocks_->stream() : messages_->stream(); }
+
+  std::string id_;
+  std::int64_t elements_;
+  std::unique_ptr<BlockRig> blocks_;
+  std::unique_ptr<CompressorRig> messages_;
+  std::vector<BlockRig::Stage> stages_;
+};
+
+// A name is ID/SIZE/iterations:1[/STAGE]. Users' filters expect the number of iterations before the
+// stage, where the library would not write it.
+void add(const std::string& id, std::int64_t size, const std::string& stage,
+         std::function<void(benchmark::State&)> function) {
+  const std::string name =
+      id + "/" + std::to_string(size) + "/iterations:1" + (stage.empty() ? "" : "/" + stage);
+  benchmark::RegisterBenchmark(name.c_str(), std::move(function))
+      ->UseManualTime()
+      ->Unit(benchmark::kMillisecond);
+}
+
+// The stages of one compressor and size share `latest`, because its set-up takes far longer than
+// they do.
+void add_compressor(const std::string& id, std::int64_t elements,
+                    std::unique_ptr<ReadyCompressor>& latest) {
+  for (const std::string stage : {"compress", "reduce", "decompress"}) {
+    if (stage == "reduce" && compressor_spec(id).bits == 0) continue;
+    add(id, elements, stage, [=, &latest](benchmark::State& state) {
+      if (!latest || !latest->is(id, elements)) {
+        latest.reset();
+        latest = std::make_unique<ReadyCompressor>(id, elements);
+      }
+      latest->measure(state, stage);
+    });
   }
 }
 
-template <typename Function, typename... Arguments>
-void add(const std::string& name, const std::vector<std::int64_t>& sizes, Function function,
-         Arguments... arguments) {
-  auto* const benchmark = benchmark::RegisterBenchmark(name.c_str(), function, arguments...);
-  benchmark->Iterations(1)->Unit(benchmark::kMillisecond);
-  for (const std::int64_t size : sizes) benchmark->Arg(size);
-}
-
-int run(int argc, char** argv) {
-  const GpuList list = list_gpus();
-  if (list.gpus.empty()) {
-    std::fprintf(stderr, "micro_gpu: no GPU can be used: %s\n", list.reason.c_str());
-    return 2;
-  }
+void add_all(const GpuList& list, std::unique_ptr<ReadyCompressor>& latest) {
   constexpr std::int64_t kSmall = 1000;
   // ci/gpu_check.sh checks the compressors against a target rate from this size on.
   constexpr std::int64_t kGoalFrom = 1 << 26;
@@ -93,17 +134,52 @@ int run(int argc, char** argv) {
   for (const auto precision :
        {GemmPrecision::kFp32, GemmPrecision::kTf32, GemmPrecision::kBf16, GemmPrecision::kFp16}) {
     if (!unsupported_by_gpu(list.gpus.front(), precision).empty()) continue;
-    add(std::string("gemm_") + to_string(precision), {16, 8192}, gemm, precision);
+    for (const std::int64_t side : {16, 8192}) {
+      add(std::string("gemm_") + to_string(precision), side, "",
+          [=](benchmark::State& state) { gemm(state, precision, side); });
+    }
   }
-  add("copy", {kSmall, kLarge}, copy);
+  for (const std::int64_t elements : {kSmall, kLarge})
+    add("copy", elements, "", [=](benchmark::State& state) { copy(state, elements); });
   for (const std::string& id : compressor_ids()) {
     if (id == "none") continue;
-    add(id, {kSmall, kGoalFrom, kLarge},
-        compressor_spec(id).bits != 0 ? block_compressor : compressor, id);
+    for (const std::int64_t elements : {kSmall, kGoalFrom, kLarge})
+      add_compressor(id, elements, latest);
   }
-  benchmark::Initialize(&argc, argv);
-  if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 2;
-  benchmark::RunSpecifiedBenchmarks();
+}
+
+// Lets a filter that ends a name with '$' select all stages of that name.
+std::string with_optional_stages(const std::string& filter) {
+  std::string widened;
+  for (const char c : filter) {
+    if (c == '$') widened += "(/compress|/reduce|/decompress)?(/manual_time)?";
+    widened += c;
+  }
+  return widened;
+}
+
+// Returns the flag with which every benchmark has one iteration. Version 1.8 added both
+// SkipWithMessage() and the units of that flag.
+template <typename State = benchmark::State>
+const char* one_iteration_flag() {
+  const bool has_units = requires(State & state) { state.SkipWithMessage(""); };
+  return has_units ? "--benchmark_min_time=1x" : "--benchmark_min_time=0";
+}
+
+int run(std::vector<std::string> words) {
+  const GpuList list = list_gpus();
+  if (list.gpus.empty()) {
+    std::fprintf(stderr, "micro_gpu: no GPU can be used: %s\n", list.reason.c_str());
+    return 2;
+  }
+  std::unique_ptr<ReadyCompressor> latest;
+  add_all(list, latest);
+  words.emplace_back(one_iteration_flag());
+  std::vector<char*> argv = argv_of(words);
+  auto argc = static_cast<int>(words.size());
+  benchmark::Initialize(&argc, argv.data());
+  if (benchmark::ReportUnrecognizedArguments(argc, argv.data())) return 2;
+  benchmark::RunSpecifiedBenchmarks(with_optional_stages(benchmark::GetBenchmarkFilter()));
   benchmark::Shutdown();
   return 0;
 }
@@ -111,4 +187,4 @@ int run(int argc, char** argv) {
 }  // namespace
 }  // namespace mergewise
 
-int main(int argc, char** argv) { return mergewise::run(argc, argv); }
+int main(int argc, char** argv) { return mergewise::run({argv, argv + argc}); }
