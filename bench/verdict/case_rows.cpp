@@ -6,6 +6,7 @@
 #include "bench/result/trust.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/job_tables.hpp"
+#include "bench/verdict/step_matrix.hpp"
 
 #include <fmt/format.h>
 
@@ -149,10 +150,15 @@ std::string markdown_text(const std::string& text) {
   return cell;
 }
 
+std::string in_ms(Nanoseconds time) { return fixed(time / 1e6, time < 1e7 ? 3 : 1); }
+
+std::string markdown_line(const std::vector<std::string>& cells) {
+  return "| " + join(cells, " | ") + " |\n";
+}
+
 RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
   const CaseRecord& record = own.record;
   const CaseRow& row = own.row;
-  const auto in_ms = [](Nanoseconds time) { return fixed(time / 1e6, time < 1e7 ? 3 : 1); };
   std::string step = own.step_ns ? in_ms(*own.step_ns) : "-";
   if (own.interval_ns)
     step += fmt::format(" ({} to {})", in_ms(own.interval_ns->low), in_ms(own.interval_ns->high));
@@ -179,6 +185,31 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) 
           {"remarks", markdown_text(join(remarks))}};
 }
 
+std::string matrix_cell(const StrategyVerdict& verdict, std::optional<std::size_t> index) {
+  if (!index) return "-";
+  const CaseRow& row = verdict.rows[*index];
+  const RankedCase* const ranked = verdict.ranking_of(*index).row_of(*index);
+  if (ranked == nullptr) return row.status == CaseStatus::kOk ? "-" : name_of(row.status);
+  return fmt::format("{} ms, {}{}", in_ms(ranked->step_ns), hidden_text(row),
+                     row.distrust.empty() ? "" : " (do not trust)");
+}
+
+std::string markdown_matrix(const StepMatrix& matrix, const StrategyVerdict& verdict) {
+  if (matrix.lines.empty()) return "";
+  std::vector<std::string> header{"strategy", "compressor"};
+  for (const std::string& name : matrix.columns) header.push_back(markdown_text(name));
+  std::string text =
+      "\nEach cell has the step time, and the share of the communication that is hidden behind "
+      "compute. Compression counts as compute, so a slow step can hide 100 %.\n\n" +
+      markdown_line(header) + markdown_line(std::vector<std::string>(header.size(), "---"));
+  for (const StepMatrix::Line& line : matrix.lines) {
+    std::vector<std::string> cells{markdown_text(line.label), markdown_text(line.compressor)};
+    for (const auto index : line.cases) cells.push_back(matrix_cell(verdict, index));
+    text += markdown_line(cells);
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
@@ -186,7 +217,7 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
   const bool is_csv = format == "csv";
   std::string text;
   const auto add_line = [&](const std::vector<std::string>& cells) {
-    text += is_csv ? join(cells, ",") + "\n" : "| " + join(cells, " | ") + " |\n";
+    text += is_csv ? join(cells, ",") + "\n" : markdown_line(cells);
   };
   const std::set<std::string> swept = swept_columns(verdict.rows);
   for (const JobRanking& ranking : verdict.rankings) {
@@ -215,7 +246,8 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
       add_line(cells);
     }
   }
-  return text;
+  // The table of the cases comes first, because scripts read it from the first line on.
+  return is_csv ? text : text + markdown_matrix(step_matrix(cases, verdict), verdict);
 }
 
 }  // namespace mergewise

@@ -16,6 +16,7 @@ namespace mergewise {
 
 /// The rows, steps and changes are the verdict's. For pooled launches, `cases` are those of the
 /// first. The columns of the CSV have the names and units of those in the exported cases.csv.
+/// The Markdown of a run with several models ends in its table of strategies by models.
 [[nodiscard]] std::string case_rows(std::span<const CaseRecord> cases,
                                     const StrategyVerdict& verdict, const std::string& format);
 

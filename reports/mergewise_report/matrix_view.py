@@ -26,6 +26,7 @@ class Cell:
     is_unsure: bool = False
     tip: str = ""
     remark: str = ""
+    beside: str = ""  # A second figure, which must not be read without the first.
 
 
 @dataclass(frozen=True)
@@ -36,6 +37,7 @@ class Line:
     scores: list[Cell]
     cells: list[Cell]
     is_bound: bool = False
+    heading: str = ""  # It stands above this line, for the lines up to the next heading.
 
 
 @dataclass(frozen=True)
@@ -94,7 +96,7 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
                 "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
                 ", ".join(filter(None, ("tuned" * bool(example.row.tuned), example.needs_remark(needs)))),
                 [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
-                [_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)],
+                [job_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)],
             )
         )
     if any(section.ranking.bound_change is not None for _, section in own):
@@ -173,7 +175,8 @@ def _score(score: Score, label: str) -> Cell:
     return changed_cell(row.change, leads, row.noisy) if row.change else Cell("0", leads=leads, is_unsure=row.noisy)
 
 
-def _cell(section: Section, row: Row | None) -> Cell:
+def job_cell(section: Section, row: Row | None) -> Cell:
+    """Returns the change of a case against DDP's default, or else its step."""
     if row is None or row.entry is None:
         return Cell()
     if not row.case.fits:

@@ -14,6 +14,7 @@ from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
+from mergewise_report.step_matrix import step_matrix
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
 MOST_ROWS_IN_A_FIGURE = 20
@@ -105,6 +106,7 @@ class RunView:
     groups: dict = field(default_factory=dict)  # metrics.job_of() -> SettingView
     headline: headlines.Sentences = headlines.Sentences()
     matrices: list = field(default_factory=list)  # (matrix_view.Matrix, its headlines.Sentences unless the page has them)
+    step_matrix: matrix_view.Matrix | None = None
     clusters: list = field(default_factory=list)
     launches: str = ""
     panels: dict = field(default_factory=dict)  # swept value -> (drawings, how many are left out)
@@ -182,6 +184,7 @@ def _run(whole, ident, left, errors, exported=False):
         overview=_overview(settings, ident, result) if exported else None,
         headline=headline,
         clusters=cluster_tables(whole),
+        step_matrix=step_matrix(whole, settings, links),
         matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)) == headline else own)
                   for matrix, stored in matrices],
         launches=ranking_view.launches_note(whole),

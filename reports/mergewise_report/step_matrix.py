@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lays out a run of several models as one table of strategies by jobs, with each step and its hidden share."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from itertools import groupby
+
+from mergewise_report import words
+from mergewise_report.jobs import Job
+from mergewise_report.matrix_view import MAX_JOBS, Cell, Line, Matrix, job_cell
+from mergewise_report.metrics import Row, Section
+from mergewise_report.results import Result
+from mergewise_report.rows import slowdown_remark
+from mergewise_report.units import NBSP, duration
+from mergewise_report.verdict import Needs
+
+_Column = list[tuple[Job, Section]]  # It has at most one section of each compressor.
+
+
+def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> Matrix | None:
+    """Returns None unless several models were measured with their overlap. `links` is as for matrices()."""
+    models = {job.name for job in jobs if any(row.case.row.hidden is not None for row in job.timed)}
+    columns = _columns(jobs)
+    if result.simulated or len(models) < 2 or len(columns) > MAX_JOBS:
+        return None
+    compressors = [headline.compressor for headline in result.verdict.headlines]
+    lines = []
+    for compressor in compressors:
+        own = _lines(result, compressor, columns)
+        if own and compressors != ["none"]:
+            own[0] = replace(own[0], heading=words.scope(compressor))
+        lines += own
+    firsts = [column[0][0] for column in columns]
+    return Matrix(
+        title="Step time, and hidden share of the communication",
+        against="",
+        scores=[],
+        models=[(name, len(list(same))) for name, same in groupby(job.name for job in firsts)],
+        columns=[(job.detail, links.get(job.number, "")) for job in firsts],
+        lines=lines,
+        notes=["Compression counts as compute, so a slow step can hide 100 %."] if compressors != ["none"] else [],
+    )
+
+
+def _columns(jobs: Sequence[Job]) -> list[_Column]:
+    """A ratio of compressed gradients makes a job for each compressor, and those share a column."""
+    namesakes: Counter[tuple[str, str, str]] = Counter()
+    columns: dict[tuple[str, str, int], _Column] = {}
+    for job in jobs:
+        for section in job.sections:
+            key = job.name, job.detail, section.ranking.compressor
+            namesakes[key] += 1
+            columns.setdefault((job.name, job.detail, namesakes[key]), []).append((job, section))
+    return list(columns.values())
+
+
+def _lines(result: Result, compressor: str, columns: Sequence[_Column]) -> list[Line]:
+    """Returns the strategies of one compressor, in the order of their scores."""
+    sections = [
+        next((section for _, section in column if section.ranking.compressor == compressor), None) for column in columns
+    ]
+    by_label = [{row.case.row.label: row for row in reversed(section.rows)} if section else {} for section in sections]
+    scored = [
+        row.label
+        for score in result.verdict.scores
+        if score.compressor == compressor and score.comm_ratio is None
+        for row in score.rows
+    ]
+    lines = []
+    for label in dict.fromkeys([*scored, *(label for rows in by_label for label in reversed(rows))]):
+        rows = [own[label] for own in by_label if label in own]
+        if not rows:
+            continue
+        needs = max((row.entry.needs for row in rows if row.entry), default=Needs.DDP)
+        cells = [_cell(section, own.get(label)) for section, own in zip(sections, by_label, strict=True)]
+        lines.append(Line(name=rows[0].name, place="", tag=rows[0].case.needs_remark(needs), scores=[], cells=cells))
+    return lines
+
+
+def _cell(section: Section | None, row: Row | None) -> Cell:
+    if section is None or row is None:
+        return Cell()
+    stored = row.case.row
+    if row.entry is None:
+        return Cell() if stored.status == "ok" else Cell(stored.status, tip=stored.reason)
+    hidden = "" if stored.hidden is None else f"{100 * stored.hidden:.0f}{NBSP}%"
+    return replace(
+        job_cell(section, row),
+        text=duration(row.step_ns, 4, ("ms", 1e6)),
+        beside=hidden,
+        remark=slowdown_remark(stored.compute_slowdown) if hidden else "",
+    )
