@@ -82,7 +82,7 @@ ALLOWED = {
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
         VERDICT, TIMING, TERMINAL, "bench/measure/ratio",
     ],
-    "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, RUN],
+    "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, TIMING, RUN],
     "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/repeat": [*PLANNING, "bench/loaders", RESULT],
     "bench/measure/layers": ["bench/core", "workloads", "kernels"],

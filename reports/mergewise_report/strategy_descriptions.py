@@ -13,7 +13,7 @@ DESCRIPTIONS = {
     "horovod": "Horovod's tensor fusion of whatever is ready in each cycle",
     "mg_wfbp": "merges while waiting costs less than a latency",
     "omgs": "like mg_wfbp, but also counts the compression time",
-    "mergecomp": "a few buckets, found by timing candidate plans",
+    "mergecomp": "a few buckets, chosen without timing any candidate plan",
     "dear": "reduce-scatter in the backward pass, all-gather in the next forward pass",
     "bytescheduler": "tensors split into chunks and sent by priority",
     "tuned": "DDP's buckets with the best single size cap",
@@ -35,6 +35,8 @@ def phrase(case: Case) -> str:
         return "your own command, and not the built-in strategy of this name"
     if case.strategy == "megatron" and case.options.get("distributed_optimizer") == "true":
         return "Megatron-LM's distributed optimizer, with overlapped all-gathers"
+    if case.strategy == "mergecomp" and case.probes:
+        return "a few buckets, found by timing candidate plans"
     return DESCRIPTIONS.get(case.strategy, "")
 
 

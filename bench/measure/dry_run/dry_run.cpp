@@ -8,8 +8,11 @@
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/run/budget.hpp"
 #include "bench/measure/run/memory_need.hpp"
+#include "bench/plan/timeline.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/json_values.hpp"
+#include "bench/runtime/timing/search_evaluator.hpp"
+#include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -27,6 +30,7 @@ struct DrySet {
   std::size_t cases = 0;  // the strategies times the NCCL settings
   Bytes memory = 0;
   Nanoseconds need_ns = 0;
+  Nanoseconds search_ns = 0;
   Nanoseconds passes_ns = 0;
   std::string out_of_reach{};  // why the whole job is skipped
 };
@@ -38,6 +42,7 @@ struct DryRun {
   std::optional<Nanoseconds> longest_ns;
   std::optional<Nanoseconds> compute_ns;  // of all samples; unknown for real GEMMs
   std::optional<Nanoseconds> needed_ns;   // of one launch; unknown for real GEMMs on CPUs
+  Nanoseconds search_ns = 0;              // the part of it in which searches time their candidates
   std::optional<std::size_t> fitting_cases;
 };
 
@@ -72,6 +77,42 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
   return plan_cases(set, std::move(costs), {.command = one_bucket});
 }
 
+// Predicts the candidates of a search, and leads it as a quiet measurement would.
+class CandidateList final : public PlanEvaluator {
+ public:
+  explicit CandidateList(const TimeModel& model) : model_(model) {}
+
+  Nanoseconds iteration(const std::vector<std::size_t>& ends) override {
+    const Nanoseconds time = predict_iteration(model_, ends);
+    if (ends.size() > 1) times_.push_back(time);  // One bucket is the reference.
+    return time;
+  }
+  [[nodiscard]] double noise() const override { return 0.002; }
+  [[nodiscard]] const std::vector<Nanoseconds>& times() const { return times_; }
+
+ private:
+  const TimeModel& model_;
+  std::vector<Nanoseconds> times_;
+};
+
+// Returns the time of all searches of a set that time their candidates.
+Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
+  if (config.search != "replay") return 0;
+  const TimeModel model(as_replayed(set.costs.profile));
+  Nanoseconds total = 0;
+  for (const PlannedStrategy& own : set.strategies) {
+    if (!own.given_options) continue;
+    const auto strategy = make_strategy(own.strategy);
+    if (!strategy->searches()) continue;
+    CandidateList candidates(model);
+    static_cast<void>(strategy->search(model, *own.given_options, candidates));
+    const std::vector<std::size_t> one_bucket{model.tensor_count()};
+    total += search_time(predict_iteration(model, one_bucket), candidates.times(),
+                         config.iterations.block);
+  }
+  return total;
+}
+
 DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   const RunConfig& config = settings.config;
   LoadedWorkload job = *asked.job;
@@ -93,6 +134,7 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
     return dry;
   }
   dry.cases = dry.strategies.size() * static_cast<std::size_t>(repeats);
+  dry.search_ns = searches_time(config, set);
   dry.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
   // With real GEMMs, the compute without communication is measured like one more case.
   if (settings.real_compute) dry.need_ns += case_need(config, config.accumulation * dry.passes_ns);
@@ -117,6 +159,7 @@ DryRun work_out(const RunSettings& settings, int launches) {
     run.cases += set.cases;
     run.memory = std::max(run.memory, set.memory);
     passes_ns += static_cast<double>(set.cases) * set.passes_ns;
+    run.search_ns += set.search_ns;
     needed += set.need_ns * (calibrates ? 1.1 : 1);
     if (config.budget_ns <= 0 || needed <= config.budget_ns) fitting += set.cases;
   }
@@ -124,7 +167,8 @@ DryRun work_out(const RunSettings& settings, int launches) {
   if (!settings.real_compute)
     run.compute_ns = passes_ns * config.accumulation * config.iterations.max * launches;
   if (settings.real_compute && !settings.on_gpus()) return run;
-  run.needed_ns = needed;
+  // A budget shortens the searches, so they keep no case from fitting.
+  run.needed_ns = needed + run.search_ns;
   run.fitting_cases = fitting;
   return run;
 }
@@ -147,7 +191,7 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
   const RunConfig& config = settings.config;
   if (!run.needed_ns || !run.fitting_cases)
     return "unknown, since only a run measures GEMMs on a CPU";
-  const std::string text = fmt::format(
+  std::string text = fmt::format(
       "{} {}; together they need about {}, assuming {}{}",
       run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", *run.fitting_cases),
       counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
@@ -155,6 +199,13 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
       config.link ? "the emulated link"
                   : fmt::format("{} Gbit/s for a network that is not yet measured",
                                 assumed_gbps(settings)));
+  if (run.search_ns > 0) {
+    text += fmt::format("; {} of that is for searches that time their candidate plans",
+                        minutes_text(run.search_ns));
+    // They get a third of it.
+    if (config.budget_ns > 0 && 3 * run.search_ns > config.budget_ns)
+      text += ", which the budget will cut short";
+  }
   return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";
 }
 
@@ -225,6 +276,7 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
           {"memory_bytes", run.memory},
           {"longest_ns", or_null(run.longest_ns)},
           {"needed_ns", or_null(run.needed_ns)},
+          {"search_ns", run.needed_ns ? nlohmann::json(run.search_ns) : nullptr},
           {"fitting_cases", or_null(run.fitting_cases)},
           {"simulated_compute_ns", or_null(run.compute_ns)}};
 }

@@ -34,6 +34,18 @@ double standard_error(std::vector<double> values, int count) {
 
 }  // namespace
 
+Nanoseconds search_time(Nanoseconds reference_ns, std::span<const Nanoseconds> candidates_ns,
+                        int block) {
+  const int steps = EvaluatorSettings().rounds * block;
+  Nanoseconds total = reference_ns * (1 + 2 * kNoiseRounds * block);
+  Nanoseconds incumbent = reference_ns;
+  for (const Nanoseconds candidate : candidates_ns) {
+    total += (1 + kWarmup + steps) * candidate + steps * incumbent;
+    incumbent = std::min(incumbent, candidate);
+  }
+  return total;
+}
+
 PairedEvaluator::PairedEvaluator(ControlPlane& control, Replayer* replayer, MergePlan reference,
                                  std::function<std::uint64_t(const MergePlan&)> hash_of,
                                  EvaluatorSettings settings)

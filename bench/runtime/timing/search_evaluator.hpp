@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,11 @@ struct EvaluatorSettings {
   std::function<void(const Probe&)>
       observe;  ///< called after each probe, on every rank; may be empty
 };
+
+/// Estimates how long a PairedEvaluator without a budget takes for candidates with these step times,
+/// in blocks of `block` steps. The time that verification spends outside its step is left out.
+[[nodiscard]] Nanoseconds search_time(Nanoseconds reference_ns,
+                                      std::span<const Nanoseconds> candidates_ns, int block);
 
 /// Each candidate is verified, and then runs in blocks that are interleaved with those of the
 /// incumbent, the best plan so far. Its time is the median ratio of the two over the rounds, times
