@@ -81,13 +81,18 @@ void write_reproduction(const std::filesystem::path& file, const std::string& te
 }
 
 void print_reproductions(const std::vector<Reproduction>& papers, bool tables) {
-  fmt::print("{}", claims_table(papers));
+  fmt::print("{}", claims_text(papers));
+  const std::string legend = fmt::format(
+      "\nOur figures are predictions, and count as reproduced within {:.0f} %. \"Does not hold\" "
+      "means that the paper's own model contradicts the claim. Where an input is fitted to the "
+      "authors' results, agreement is no independent proof.\n",
+      100 * kReproducedWithin);
+  fmt::print("{}", wrap_lines(legend, output_columns()));
   if (tables) {
     for (const Reproduction& paper : papers) fmt::print("\n\n{}", text_of(paper));
     return;
   }
-  std::string text =
-      "\nWhere an input is fitted to the authors' results, agreement is no independent proof.\n";
+  std::string text;
   for (const Reproduction& paper : papers) {
     for (const std::string& part : paper.not_run) text += "Not run: " + part + "\n";
   }

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <cmath>
+
 namespace mergewise {
 namespace {
 
@@ -49,17 +51,23 @@ Reproduction PaperConfig::begin() const {
   return paper;
 }
 
-Claim PaperConfig::claim(const std::string& key, const std::string& ours,
-                         const std::string& difference) const {
+Claim PaperConfig::claim(const std::string& key, const OurResult& ours) const {
   const Node claim = root_.at("claims").at(key);
   claim.allow_keys({"what", "claimed", "value", "cause", "fitted"});
-  return {claim.at("what").as_string(),  claim.at("claimed").as_string(), ours, difference,
-          claim.at("cause").as_string(), claim.at("fitted").as_string()};
+  return {.what = claim.at("what").as_string(),
+          .claimed = claim.at("claimed").as_string(),
+          .ours = ours.figure,
+          .difference = ours.difference,
+          .cause = claim.at("cause").as_string(),
+          .fitted = claim.at("fitted").as_string(),
+          .verdict = ours.verdict};
 }
 
 Claim PaperConfig::speed_up_claim(const std::string& key, double ours) const {
-  return claim(key, fmt::format("{:.2f} times as fast", ours),
-               fmt::format("{:+.0f} %", 100 * (ours / claimed_value(key) - 1)));
+  const double error = ours / claimed_value(key) - 1;
+  return claim(key, {.figure = fmt::format("{:.2f} times as fast", ours),
+                     .difference = change_text(error),
+                     .verdict = verdict_by_errors(std::abs(error), std::abs(error))});
 }
 
 double PaperConfig::claimed_value(const std::string& key) const {

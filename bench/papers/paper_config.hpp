@@ -26,8 +26,7 @@ class PaperConfig {
   /// Returns a Reproduction with the title, source and assumptions, and no results yet.
   [[nodiscard]] Reproduction begin() const;
   /// Pairs a claim in the file with our result. Throws InputError if the file has no such claim.
-  [[nodiscard]] Claim claim(const std::string& key, const std::string& ours,
-                            const std::string& difference) const;
+  [[nodiscard]] Claim claim(const std::string& key, const OurResult& ours) const;
 
   /// Pairs a claimed speed-up with ours.
   [[nodiscard]] Claim speed_up_claim(const std::string& key, double ours) const;

@@ -195,15 +195,21 @@ std::vector<Claim> mergecomp_claims(const PaperConfig& config, const MergecompMa
   const ScalingBars fastest = bars_of("speed_up_of");
   const ScalingBars missed = bars_of("miss_of");
   const double scaling = bars_of("scaling_of").merged;
+  const double missed_points = scaling - config.claimed_value("scaling");
+  const double scaling_error = std::abs(missed_points) / config.claimed_value("scaling");
+  // A scaling factor is a percentage, so the errors of the bars count in points.
   const std::vector<double> errors = machine.errors(panel.workload.name);
+  const double largest = std::ranges::max(errors);
   std::vector<Claim> claims{
       config.speed_up_claim("speed_up", fastest.merged / fastest.layer_wise),
-      config.claim("scaling", fmt::format("{:.1f} %", scaling),
-                   fmt::format("{:+.1f} points", scaling - config.claimed_value("scaling"))),
+      config.claim("scaling", {.figure = fmt::format("{:.1f} %", scaling),
+                               .difference = fmt::format("{:+.1f} points", missed_points),
+                               .verdict = verdict_by_errors(scaling_error, scaling_error)}),
       config.claim(
           "pcie",
-          fmt::format("a median error of {:.1f} points on {} bars", median(errors), errors.size()),
-          fmt::format("the largest error is {:.0f} points", std::ranges::max(errors))),
+          {.figure = fmt::format("a median error of {:.1f} points on {} bars", median(errors), errors.size()),
+           .difference = fmt::format("the largest error is {:.0f} points", largest),
+           .verdict = verdict_by_errors(median(errors) / 100, largest / 100)}),
       config.speed_up_claim("over_fp32", fastest.merged / *panel.fp32),
       config.speed_up_claim("miss", missed.merged / missed.layer_wise)};
   for (Claim& claim : claims)

@@ -33,7 +33,7 @@ std::vector<int> ranks_of(const Node& list) {
   return ranks;
 }
 
-FigureTable cost_table(const Node& node, const std::filesystem::path& clusters, Claim& claim) {
+FigureTable cost_table(const Node& node, const std::filesystem::path& clusters, OurResult& ours) {
   node.allow_keys({"cluster", "ranks"});
   const Cluster cluster = load_cluster(node.at("cluster").as_string(), clusters);
   FigureTable table{fmt::format("Costs of an all-reduce by algorithm, on {}", cluster.name),
@@ -54,15 +54,18 @@ FigureTable cost_table(const Node& node, const std::filesystem::path& clusters, 
                             cost(1 << 20) / 1e6, cost(100 << 20) / 1e6,
                             line.b_ns_per_byte / bound});
       if (algorithm_from(name) == Algorithm::kDoubleTreePublished) {
-        claim.ours = fmt::format("at {} ranks, that b is {:.2f} times the bandwidth bound", ranks,
-                                 line.b_ns_per_byte / bound);
+        const bool is_possible = line.b_ns_per_byte >= bound;
+        ours = {.figure = fmt::format("at {} ranks, that b is {:.2f} times the bandwidth bound", ranks,
+                                      line.b_ns_per_byte / bound),
+                .difference = is_possible ? "within the bandwidth bound"
+                                          : "below the bandwidth bound: not possible as published",
+                .verdict = is_possible ? ClaimVerdict::kReproduced : ClaimVerdict::kRefuted};
       }
     }
   }
   table.notes = {fmt::format("alpha {:.1f} us, beta {:.2f} ns/B, gamma {:.2f} ns/B ({}).",
                              cluster.network.alpha_ns / 1e3, cluster.network.beta_ns_per_byte,
                              cluster.network.gamma_ns_per_byte, cluster.source)};
-  claim.difference = "below the bandwidth bound: not possible as published";
   return table;
 }
 
@@ -181,24 +184,38 @@ FigureTable summary_table(const std::vector<Simulated>& results) {
   return table;
 }
 
+// A smaller difference between two predicted steps is a tie.
+constexpr double kTie = 0.01;
+
+OurResult gain_over_baselines(const std::vector<Simulated>& results) {
+  std::vector<double> gains;
+  for (const Simulated& result : results)
+    gains.push_back(std::min(result.wfbp, result.single) / result.mg_wfbp);
+  const auto wins = std::ranges::count_if(gains, [](double gain) { return gain > 1 + kTie; });
+  ClaimVerdict verdict = wins == 0 ? ClaimVerdict::kNotReproduced : ClaimVerdict::kPartly;
+  if (wins == std::ssize(gains)) verdict = ClaimVerdict::kReproduced;
+  return {.figure = fmt::format("{:.2f} to {:.2f} times as fast as the better of both, in {} cases",
+                                std::ranges::min(gains), std::ranges::max(gains), gains.size()),
+          .difference = fmt::format("over 1 % faster in {} of them", wins),
+          .verdict = verdict};
+}
+
+OurResult gap_to_optimum(const std::vector<Simulated>& results) {
+  std::vector<double> gaps;
+  for (const Simulated& result : results) gaps.push_back(result.mg_wfbp / result.optimal - 1);
+  const auto misses = std::ranges::count_if(gaps, [](double gap) { return gap > kTie; });
+  return {.figure = fmt::format("a step over 1 % longer than the optimum in {} of {} cases", misses,
+                                gaps.size()),
+          .difference = fmt::format("at most {:.1f} % above the optimum", 100 * std::ranges::max(gaps)),
+          .verdict = misses == 0 ? ClaimVerdict::kReproduced : ClaimVerdict::kRefuted};
+}
+
 void add_scaling(const PaperConfig& config, const PaperInputs& inputs, Reproduction& paper) {
   const std::vector<Simulated> results = simulate_all(config, inputs);
-  double max_gain = 0;
-  double min_gain = 1e300;
-  double gap = 0;
-  for (const Simulated& result : results) {
-    const double gain = std::min(result.wfbp, result.single) / result.mg_wfbp;
-    max_gain = std::max(max_gain, gain);
-    min_gain = std::min(min_gain, gain);
-    gap = std::max(gap, result.mg_wfbp / result.optimal - 1);
-  }
   paper.tables.push_back(summary_table(results));
   paper.tables.push_back(detail_table(results));
-  paper.claims.push_back(
-      config.claim("scaling",
-                   fmt::format("{:.2f} to {:.2f} times as fast as the better of both, in {} cases",
-                               min_gain, max_gain, results.size()),
-                   fmt::format("at most {:.1f} % above the optimum", 100 * gap)));
+  paper.claims.push_back(config.claim("scaling", gain_over_baselines(results)));
+  paper.claims.push_back(config.claim("optimal", gap_to_optimum(results)));
 }
 
 // A trace lists layers in definition order, the last of which is ready first.
@@ -282,9 +299,9 @@ Reproduction reproduce_mg_wfbp(const PaperInputs& inputs) {
       "mg_wfbp", inputs.papers,
       {"accelerator", "networks", "clusters", "ranks", "algorithms", "cost_table", "job"});
   Reproduction paper = config.begin();
-  Claim costs = config.claim("costs", "", "");
+  OurResult costs;
   paper.tables.push_back(cost_table(config.root().at("cost_table"), inputs.clusters, costs));
-  paper.claims.push_back(std::move(costs));
+  paper.claims.push_back(config.claim("costs", costs));
   add_scaling(config, inputs, paper);
   add_k80(config, inputs, paper);
   add_eight_nodes(config, inputs, paper);

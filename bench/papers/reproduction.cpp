@@ -45,7 +45,8 @@ json to_json(const FigureTable& table) {
 json to_json(const Claim& claim) {
   return {{"what", claim.what},   {"claimed", claim.claimed},
           {"ours", claim.ours},   {"difference", claim.difference},
-          {"cause", claim.cause}, {"fitted", claim.fitted}};
+          {"cause", claim.cause}, {"fitted", claim.fitted},
+{"verdict", name_of(claim.verdict)}};
 }
 
 json to_json(const Reproduction& paper) {
@@ -106,7 +107,38 @@ std::string text_of(const FigureTable& table) {
   return text;
 }
 
+constexpr const char* kNothingFitted = "nothing";
+
+// Wraps the text in a column to the right of the label.
+std::string labeled_lines(const std::string& label, const std::string& text) {
+  constexpr std::size_t kIndent = 21;
+  const std::size_t room = output_columns() - kIndent;
+  return fmt::format("  {:{}}{}\n", label, kIndent - 2,
+                     join(wrap_words(text, room, room), "\n" + std::string(kIndent, ' ')));
+}
+
 }  // namespace
+
+const char* name_of(ClaimVerdict verdict) {
+  switch (verdict) {
+    case ClaimVerdict::kReproduced:
+      return "reproduced";
+    case ClaimVerdict::kPartly:
+      return "partly reproduced";
+    case ClaimVerdict::kNotReproduced:
+      return "not reproduced";
+    case ClaimVerdict::kRefuted:
+      return "does not hold";
+    case ClaimVerdict::kUntested:
+      break;
+  }
+  return "not tested";
+}
+
+ClaimVerdict verdict_by_errors(double median_error, double largest_error) {
+  if (largest_error <= kReproducedWithin) return ClaimVerdict::kReproduced;
+  return median_error <= kReproducedWithin ? ClaimVerdict::kPartly : ClaimVerdict::kNotReproduced;
+}
 
 json to_json(const std::vector<Reproduction>& papers) {
   json list = json::array();
@@ -126,22 +158,27 @@ std::string text_of(const Reproduction& paper) {
   }
   for (const std::string& part : paper.not_run) text += fmt::format("\nNot run: {}\n", part);
   for (const Claim& claim : paper.claims) {
-    text += fmt::format("\n  {}\n    claimed     {}\n    ours        {}\n    difference  {}\n",
-                        claim.what, claim.claimed, claim.ours, claim.difference);
-    if (!claim.cause.empty()) text += fmt::format("    cause       {}\n", claim.cause);
+    if (!claim.cause.empty())
+      text += fmt::format("\n  {}\n    cause  {}\n", claim.what, claim.cause);
   }
   return wrap_lines(text, output_columns());
 }
 
-std::string claims_table(const std::vector<Reproduction>& papers) {
-  std::vector<std::vector<std::string>> rows;
+std::string claims_text(const std::vector<Reproduction>& papers) {
+  std::vector<std::string> parts;
   for (const Reproduction& paper : papers) {
-    for (const Claim& claim : paper.claims)
-      rows.push_back({paper.id, claim.what, claim.claimed, claim.ours, claim.fitted});
+    if (paper.claims.empty()) continue;
+    std::string text = wrapped_line(paper.title);
+    for (const Claim& claim : paper.claims) {
+      text += labeled_lines(name_of(claim.verdict), claim.what);
+      text += labeled_lines("", fmt::format("claimed: {}; ours: {} ({})", claim.claimed, claim.ours,
+                                            claim.difference));
+      if (claim.fitted != kNothingFitted)
+        text += labeled_lines("", "fitted to their results: " + claim.fitted);
+    }
+    parts.push_back(std::move(text));
   }
-  return rows.empty()
-             ? ""
-             : format_table({"paper", "subject", "claimed", "ours, predicted", "fitted"}, rows, 5);
+  return join(parts, "\n");
 }
 
 }  // namespace mergewise

@@ -31,6 +31,24 @@ struct FigureTable {
   bool detail = false;                  ///< too long for a terminal: in JSON and HTML only
 };
 
+/// Our figures are predictions, so a miss does not refute a measurement. Only kRefuted does, where
+/// the paper's own model contradicts its claim.
+enum class ClaimVerdict { kReproduced, kPartly, kNotReproduced, kRefuted, kUntested };
+/// Returns "reproduced", "partly reproduced", "not reproduced", "does not hold" or "not tested".
+[[nodiscard]] const char* name_of(ClaimVerdict verdict);
+
+/// The largest relative error with which a figure counts as reproduced.
+inline constexpr double kReproducedWithin = 0.1;
+/// Judges one or several figures by the median and the largest of their absolute relative errors.
+[[nodiscard]] ClaimVerdict verdict_by_errors(double median_error, double largest_error);
+
+/// What we computed for a claim.
+struct OurResult {
+  std::string figure;
+  std::string difference;
+  ClaimVerdict verdict = ClaimVerdict::kUntested;
+};
+
 /// A claim of a paper, compared with our result.
 struct Claim {
   std::string what;
@@ -39,6 +57,7 @@ struct Claim {
   std::string difference;
   std::string cause;
   std::string fitted{};  ///< what our result takes from the authors' own results
+  ClaimVerdict verdict = ClaimVerdict::kUntested;
 };
 
 struct Reproduction {
@@ -57,7 +76,7 @@ inline constexpr const char* kReproductionSchema = "mergewise/reproduction/1";
 [[nodiscard]] nlohmann::json to_json(const std::vector<Reproduction>& papers);
 /// Formats the claims, the short tables, the assumptions and the parts that were not run.
 [[nodiscard]] std::string text_of(const Reproduction& paper);
-/// Formats one table of the claims of all papers, each next to our result and to what was fitted.
-[[nodiscard]] std::string claims_table(const std::vector<Reproduction>& papers);
+/// Lists the claims of all papers, each with its verdict, our result and what was fitted.
+[[nodiscard]] std::string claims_text(const std::vector<Reproduction>& papers);
 
 }  // namespace mergewise

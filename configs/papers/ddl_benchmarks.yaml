@@ -20,10 +20,10 @@ claims:
   authors_plan:
     what: "Throughput of MG-WFBP on RTX 2080 Ti, with the plan that the authors' code would have made"
     claimed: "the published throughputs"
-    fitted: "the layers to one GPU, the link to both baselines"
+    fitted: "the layer times to their run on one GPU, and the link to their runs of both baselines"
     cause: "Predictions are too high because the performance model omits three costs: overlapped communication slows compute down, bucketing copies gradients into a buffer and back, and Horovod works in cycles. A prediction can be too low because a and b are fitted to throughputs that include those costs, and bucketing saves some of them. Where the published throughput is near that of a single bucket, the authors' code may have made fewer buckets than ours, since it used its own layer times."
   fitted_plan:
     what: "Throughput of MG-WFBP on RTX 2080 Ti, with a plan made from the fitted costs"
     claimed: "the published throughputs"
-    fitted: "the layers to one GPU, the link to both baselines"
+    fitted: "the layer times to their run on one GPU, and the link to their runs of both baselines"
     cause: "The same costs are omitted as with the authors' plan. Where both plans give the same throughput, the error comes from the performance model and not from the authors' constants. Near the optimum, a plan's speed hardly depends on the costs that it was made with."

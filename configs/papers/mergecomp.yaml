@@ -75,28 +75,28 @@ claims:
     what: "Merged against layer-wise DGC, ResNet-50, 8 GPUs, PCIe"
     claimed: "3.83 times as fast"
     value: 3.83
-    fitted: "the link to FP32, an operation to ResNet-101"
+    fitted: "the link to their FP32 run, and the time of a compressor's operation to their ResNet-101 runs"
     cause: "Merging saves operations, for each tensor and for each gathered message. We give all operations one cost, although some wait for the GPU and others do not."
   scaling:
     what: "Scaling of merged FP16, ResNet-101, 4 GPUs, NVLink"
     claimed: "99 %"
     value: 99
-    fitted: "an operation to ResNet-101 on PCIe"
+    fitted: "the time of a compressor's operation to their runs of this model on PCIe"
     cause: "On NVLink, half-precision messages take much less time than the backward pass. Only the compressor and the last message are not overlapped."
   pcie:
     what: "Scaling of nine compressors, ResNet-50, 2 to 8 GPUs, PCIe"
     claimed: "15 to 90 %"
-    fitted: "each link to FP32, an operation to ResNet-101"
+    fitted: "each link to their FP32 run, and the time of a compressor's operation to their ResNet-101 runs"
     cause: "One rate stands for the all-reduce and the all-gather. The predictions omit Horovod's overhead for each message, and the compute slowdown from overlap."
   over_fp32:
     what: "Merged DGC against FP32, ResNet-50, 8 GPUs, PCIe"
     claimed: "2.89 times as fast"
     value: 2.89
-    fitted: "the link to FP32, an operation to ResNet-101"
+    fitted: "the link to their FP32 run, and the time of a compressor's operation to their ResNet-101 runs"
     cause: "The step of FP32 is an input, so only that of merged DGC is predicted."
   miss:
     what: "Merged against layer-wise OneBit, ResNet-50, 8 GPUs, PCIe"
     claimed: "3.26 times as fast"
     value: 3.26
-    fitted: "the link to FP32, an operation to ResNet-101"
+    fitted: "the link to their FP32 run, and the time of a compressor's operation to their ResNet-101 runs"
     cause: "OneBit has the most operations, so one cost for all of them overstates its layer-wise step. On 8 GPUs, our merged steps are also too short for most compressors."

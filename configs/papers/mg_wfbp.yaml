@@ -35,23 +35,28 @@ claims:
     cause: "Each rank must send and receive 2 (P-1)/P of the data; the published row is below that, so simulations here give trees 2 beta + gamma."
   scaling:
     what: "4 to 2048 GPUs, simulated: MG-WFBP against WFBP and SyncEASGD"
-    claimed: "much better scaling than both, with optimal buckets"
+    claimed: "much better scaling than both"
+    fitted: "nothing"
+    cause: "Where the latency is small, WFBP hides nearly all communication by itself. Where it is large, the rule makes one bucket, as SyncEASGD does."
+  optimal:
+    what: "4 to 2048 GPUs, simulated: MG-WFBP against the best contiguous buckets"
+    claimed: "optimal buckets"
     fitted: "nothing"
     cause: "The rule is greedy and decides one bucket boundary at a time. When the latency is a large part of the backward pass, as in a ring of many GPUs, it puts all gradients into one bucket. A few buckets would still overlap most of the communication."
   k80:
     what: "GoogLeNet on nodes of one K80, 10 GbE: MG-WFBP predicted from WFBP and SyncEASGD"
     claimed: "the published throughputs"
-    fitted: "the layers to one node, the link to both baselines"
+    fitted: "the layer times to their run on one node, and the link to their runs of both baselines"
     cause: "a and b are fitted to the other two methods. The performance model omits the compute slowdown from overlap, the copies into buckets, and ranks that wait for each other. Real bucketing therefore gains less than predicted."
   over_wfbp:
     what: "Against WFBP, GoogLeNet with modeled layers, 8 nodes"
     claimed: "1.20 times as fast"
     value: 1.20
-    fitted: "the layers to one node, the link to both baselines"
+    fitted: "the layer times to their run on one node, and the link to their runs of both baselines"
     cause: "The model hides nearly all communication. It omits the compute slowdown from overlap, and ranks that wait for each other."
   over_single:
     what: "Against one bucket, GoogLeNet with modeled layers, 8 nodes"
     claimed: "1.36 times as fast"
     value: 1.36
-    fitted: "the layers to one node, the link to both baselines"
+    fitted: "the layer times to their run on one node, and the link to their runs of both baselines"
     cause: "The model hides nearly all communication. It omits the compute slowdown from overlap, and ranks that wait for each other."

@@ -39,11 +39,11 @@ claims:
     what: "Against top-k of all gradients at once, ResNet-50, 16 GPUs"
     claimed: "1.31 times as fast"
     value: 1.31
-    fitted: "the passes, the selection and the link to one bucket"
+    fitted: "both passes, the selection and the link to their run with one bucket"
     cause: "A few buckets overlap part of the communication with the backward pass and the selection. How much depends on the times of single layers, which are modeled."
   inception_v4:
     what: "Against top-k of all gradients at once, Inception-v4, 16 GPUs"
     claimed: "1.29 times as fast"
     value: 1.29
-    fitted: "the passes, the selection and the link to one bucket"
+    fitted: "both passes, the selection and the link to their run with one bucket"
     cause: "The long backward pass hides nearly all communication in our model. The authors still had 194 ms exposed, and their figures do not say why."

@@ -48,7 +48,8 @@ class Claim:
     ours: str
     difference: str
     cause: str
-    fitted: str = ""  # Older files do not say.
+    fitted: str = ""  # Older files have neither of these.
+    verdict: str = ""
 
 
 @dataclass

@@ -88,7 +88,7 @@ def _texts(node: Node) -> list[str]:
 
 def _claim(node: Node) -> Claim:
     return Claim(*(node[key].text() for key in ("what", "claimed", "ours", "difference", "cause")),
-                 node.get("fitted").text())
+                 node.get("fitted").text(), node.get("verdict").text())
 
 
 def _table(node: Node) -> Table:
