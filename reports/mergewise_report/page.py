@@ -190,7 +190,7 @@ def _run(whole, ident, left, errors, exported=False):
         launches=ranking_view.launches_note(whole),
         panels=_panels(result, ident, exported),
         conditions=conditions.line(whole),
-        phrases=strategy_descriptions.explained(result.cases) if whole.verdict.has_several_jobs or not views else [],
+        phrases=strategy_descriptions.explained(result) if whole.verdict.has_several_jobs or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
 

@@ -88,7 +88,7 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
         return Line(
             row,
             DASH if row.place is None else f"{'=' * row.shared}{row.place}",
-            strategy_descriptions.of_case(row.case) if is_new else "",
+            strategy_descriptions.of_case(row.case, result) if is_new else "",
             _tags(row, section),
             _parts(row, end),
             (100 * low / end, 100 * (min(high, end) - low) / end) if row.interval and low < end else None,

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Describes each bucketing strategy in one phrase, for the legends and rankings of a report."""
 
-from collections.abc import Iterable
-
-from mergewise_report.results import Case
+from mergewise_report.results import Case, Result
 
 _PUBLISHED = {"wfbp": "WFBP", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp", "dear": "DeAR"}
 DESCRIPTIONS = {
@@ -13,7 +11,7 @@ DESCRIPTIONS = {
     "horovod": "Horovod's tensor fusion of whatever is ready in each cycle",
     "mg_wfbp": "merges while waiting costs less than a latency",
     "omgs": "like mg_wfbp, but also counts the compression time",
-    "mergecomp": "a few buckets, chosen without timing any candidate plan",
+    "mergecomp": "a few buckets, chosen by their predicted step times",
     "dear": "reduce-scatter in the backward pass, all-gather in the next forward pass",
     "bytescheduler": "tensors split into chunks and sent by priority",
     "tuned": "DDP's buckets with the best single size cap",
@@ -30,23 +28,30 @@ DESCRIPTIONS = {
 }
 
 
-def phrase(case: Case) -> str:
+def phrase(case: Case, result: Result) -> str:
+    """Says how the case's strategy chose its buckets in this result."""
     if case.row.replaces_built_in:
         return "your own command, and not the built-in strategy of this name"
     if case.strategy == "megatron" and case.options.get("distributed_optimizer") == "true":
         return "Megatron-LM's distributed optimizer, with overlapped all-gathers"
-    if case.strategy == "mergecomp" and case.probes:
+    if case.strategy == "mergecomp" and result.repeats:
+        return "a few buckets, as the repeated run chose them"
+    if case.strategy == "mergecomp" and (case.probes or "search_cut_short" in case.flags):
         return "a few buckets, found by timing candidate plans"
     return DESCRIPTIONS.get(case.strategy, "")
 
 
-def of_case(case: Case) -> str:
+def of_case(case: Case, result: Result) -> str:
     """Returns the phrase with the paper's name of the strategy, which a page has nowhere else."""
-    return phrase(case) + (f" ({_PUBLISHED[case.strategy]})" if case.strategy in _PUBLISHED else "")
+    return phrase(case, result) + (f" ({_PUBLISHED[case.strategy]})" if case.strategy in _PUBLISHED else "")
 
 
-def explained(cases: Iterable[Case]) -> list[tuple[str, str]]:
-    """Returns (name, description) for each strategy of the cases. Unknown strategies are omitted."""
-    return list(
-        {case.name if case.is_default else case.strategy: of_case(case) for case in cases if of_case(case)}.items()
-    )
+def explained(result: Result) -> list[tuple[str, str]]:
+    """Returns (name, description) for each strategy of the result. Unknown strategies are omitted."""
+    phrases: dict[str, str] = {}
+    for case in result.cases:
+        name = case.name if case.is_default else case.strategy
+        is_unplanned = not case.row.buckets
+        if (text := of_case(case, result)) and not (is_unplanned and name in phrases):
+            phrases[name] = text
+    return list(phrases.items())
