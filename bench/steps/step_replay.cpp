@@ -17,7 +17,7 @@ namespace {
 using Kind = StepOutcome::Kind;
 
 // The library asks for a case several times, so each request records few steps.
-constexpr int kOverlapSteps = 3;
+constexpr int kOverlapSteps = 2;
 
 void stop_if_interrupted(const Lockstep& ranks) {
   if (ranks.interrupted()) throw StoppedBySignal();

@@ -64,11 +64,11 @@ Lateness lateness_of(const std::vector<RankStamps>& ranks, std::size_t iteration
   return late;
 }
 
-// The first iteration starts from a barrier, and is left out where there are more.
 std::vector<Lateness> lateness_of(const std::vector<RankStamps>& ranks) {
   std::vector<Lateness> all;
-  const std::size_t count = ranks.size() < 2 ? 0 : ranks.front().iterations.size();
-  for (std::size_t iteration = count > 1 ? 1 : 0; iteration < count; ++iteration) {
+  if (ranks.size() < 2) return all;
+  const RankStamps& first = ranks.front();
+  for (std::size_t iteration = first.first_counted(); iteration < first.iterations.size(); ++iteration) {
     Lateness late = lateness_of(ranks, iteration);
     if (!late.last.empty()) all.push_back(std::move(late));
   }

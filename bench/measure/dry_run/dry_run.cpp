@@ -124,7 +124,7 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   for (const PlannedStrategy& own : set.strategies) {
     dry.strategies.push_back(own.strategy);
     dry.need_ns +=
-        static_cast<double>(repeats) * case_need(config, own.planned.timeline.iteration_ns);
+        static_cast<double>(repeats) * case_need(config, asked, own.planned.timeline.iteration_ns);
     for (const Group& sent : own.planned.plan.groups)
       bucket = std::max(bucket, model.bytes(sent.begin, sent.end));
   }
@@ -137,7 +137,7 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   dry.search_ns = searches_time(config, set);
   dry.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
   // With real GEMMs, the compute without communication is measured like one more case.
-  if (settings.real_compute) dry.need_ns += case_need(config, config.accumulation * dry.passes_ns);
+  if (settings.real_compute) dry.need_ns += case_need(config, asked, config.accumulation * dry.passes_ns);
   const GradientMemory gradients =
       gradient_memory(settings, *asked.job, asked.compressor, asked.ranks, bucket);
   dry.memory = std::max(gradients.calibration,

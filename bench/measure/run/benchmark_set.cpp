@@ -39,6 +39,7 @@ std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::str
         {fmt::format("{} / {}, {}", set.asked.title(), labels[i], counted(set.asked.ranks, "rank")),
          strategy.planned.plan, strategy.hash, strategy.failure});
     cases[i].range = fmt::format("{}, {}, {}", range, labels[i], label_of(set.asked.compressor));
+    cases[i].predicted_ns = strategy.planned.timeline.iteration_ns;
     if (strategy.swept) {
       cases[i].replayer = swept[strategy.swept->setting].replayer.get();
       cases[i].link = swept[strategy.swept->setting].link;
@@ -79,6 +80,7 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.stop_requested = stop_requested;
   settings.graphs = config.graphs;
   settings.real_compute = run.real_compute;
+  settings.only_waits = only_waits(config, set.asked);
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
   if (replay.link != nullptr) settings.link_counts = [link = replay.link] { return link->counts(); };

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/budget.hpp"
 
+#include "bench/runtime/timing/timed_case.hpp"
+
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -15,10 +17,10 @@ Nanoseconds measured_need(const RunConfig& config, const PlannedSet& set,
   Nanoseconds predicted = 0;
   double count = 0;
   for (std::size_t i = 0; i < benchmark.cases.size(); ++i) {
-    predicted += case_need(config, set.strategies[i].planned.timeline.iteration_ns);
+    predicted += case_need(config, set.asked, set.strategies[i].planned.timeline.iteration_ns);
     const BenchmarkCaseResult& outcome = benchmark.cases[i];
     if (outcome.estimate_ns <= 0) continue;
-    measured += outcome.verification_ns + case_need(config, outcome.estimate_ns);
+    measured += outcome.verification_ns + case_need(config, set.asked, outcome.estimate_ns);
     ++count;
   }
   return count > 0 ? measured / count * static_cast<double>(benchmark.cases.size()) : predicted;
@@ -26,11 +28,12 @@ Nanoseconds measured_need(const RunConfig& config, const PlannedSet& set,
 
 }  // namespace
 
-Nanoseconds case_need(const RunConfig& config, Nanoseconds step_ns) {
-  // A short warm-up has 5 iterations, and the timeline and the compute alone have 4 together.
-  constexpr int kOtherIterations = 9;
+Nanoseconds case_need(const RunConfig& config, const CaseSet& set, Nanoseconds step_ns) {
+  // The timeline and the compute alone have 4 iterations together, and a short warm-up has 5.
+  const bool warms_up = !only_waits(config, set) || step_ns < kLongStep;
+  const int other_iterations = warms_up ? 9 : 4;
   return step_ns *
-         (kOtherIterations + std::min(StoppingRule().min_iterations, config.iterations.max));
+         (other_iterations + std::min(StoppingRule().min_iterations, config.iterations.max));
 }
 
 std::vector<Nanoseconds> guess_needs(const RunConfig& config, const std::vector<CaseSet>& sets) {
@@ -46,7 +49,7 @@ std::vector<Nanoseconds> guess_needs(const RunConfig& config, const std::vector<
       step += std::max(transfer / 2, transfer - workload.backward_ns());
     }
     const std::size_t plans = is_skipped(set.job->ratio) ? 0 : set.plan_count();
-    guesses.push_back(std::max(case_need(config, step) * static_cast<double>(plans), 1.0));
+    guesses.push_back(std::max(case_need(config, set, step) * static_cast<double>(plans), 1.0));
   }
   return guesses;
 }

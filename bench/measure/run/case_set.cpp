@@ -61,6 +61,12 @@ std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<std::
   return sets;
 }
 
+bool only_waits(const RunConfig& config, const CaseSet& set) {
+  const bool has_real_kernels = set.compressor.id != "none" && !set.simulated_cost;
+  const bool works = config.compute.mode == "gemm" || config.buffers == "copy" || has_real_kernels;
+  return config.link && !is_gpu(config.device) && !works;
+}
+
 std::set<std::string> sets_of(const std::vector<CaseRecord>& records) {
   std::set<std::string> ids;
   for (const CaseRecord& record : records) ids.insert(set_id(record));

@@ -48,6 +48,9 @@ struct CaseSet {
 [[nodiscard]] std::vector<CaseSet> list_sets(const RunSettings& settings,
                                              const std::set<std::string>& finished = {});
 
+/// Returns whether the set's layers, compressor and link all wait for given times on CPUs.
+[[nodiscard]] bool only_waits(const RunConfig& config, const CaseSet& set);
+
 /// Returns the ids of the sets that these records belong to, for list_sets().
 [[nodiscard]] std::set<std::string> sets_of(const std::vector<CaseRecord>& records);
 

@@ -31,7 +31,10 @@ void DeviceFloats::fill(void* to, std::size_t count,
 }
 
 void DeviceFloats::clear(void* to, std::size_t count) {
-  fill(to, count, [](std::span<float> piece, std::size_t) { std::ranges::fill(piece, 0.0F); });
+  // The piece keeps its zeros from one turn to the next.
+  fill(to, count, [](std::span<float> piece, std::size_t first) {
+    if (first == 0) std::ranges::fill(piece, 0.0F);
+  });
 }
 
 void DeviceFloats::read(const void* from, std::size_t count,

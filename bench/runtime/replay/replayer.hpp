@@ -183,6 +183,12 @@ class Replayer {
   /// pass are checked after several iterations, between which the host does not synchronize. On a
   /// device that does not compute, it checks nothing.
   Nanoseconds verify(PreparedPlan& plan);
+  /// Does the same, but leaves the test values in the buffers, since the next verification would
+  /// overwrite them again. The next block replaces them.
+  Nanoseconds verify_only(PreparedPlan& plan);
+  /// Does the work that would otherwise precede the plan's next block, and that takes each rank
+  /// another time. Call it before the barrier of a timed block.
+  void make_ready(PreparedPlan& plan);
 
   [[nodiscard]] bool simulates_kernels() const { return compression_.simulated.has_value(); }
   [[nodiscard]] Stream& compute_stream() { return *compute_stream_; }
@@ -256,6 +262,7 @@ class Replayer {
   [[nodiscard]] std::size_t forward_step_of(const Group& bucket) const;
   void clear_outputs();
   void reset_gradients();
+  void find_message_sizes(PreparedPlan& plan);
   void fill_known_gradients(const PreparedPlan& plan);
   void check_results(const PreparedPlan& plan, std::uint32_t iteration, int steps);
   [[nodiscard]] WeightMessages prepare_weights(const PreparedPlan& plan, DType dtype) const;
@@ -283,6 +290,7 @@ class Replayer {
   Compression compression_;
   Ranges ranges_;
   std::function<void()> while_running_;
+  bool has_test_values_ = false;  // The buffers are as a verification left them.
   std::vector<std::size_t> offsets_;  // in elements, one longer than the tensors
   std::unique_ptr<Buffer> gradient_buffer_;
   std::unique_ptr<Buffer> fusion_buffer_;   // only with kCopy

@@ -11,19 +11,38 @@
 
 namespace mergewise {
 
+// Simulated kernels read no gradients, unless the sizes of their messages are still to be found.
+void Replayer::make_ready(PreparedPlan& plan) {
+  const bool needs_sizes = simulates_kernels() && plan.messages && plan.messages->needs_sizes;
+  if (has_test_values_ && (needs_sizes || !simulates_kernels())) {
+    reset_gradients();
+  } else if (needs_sizes && device_.computes()) {
+    state_io_.clear(compressor_state().data(), compressor_state().size());
+  }
+  if (needs_sizes) find_message_sizes(plan);
+}
+
+// Compresses each bucket once, from an empty error-feedback state. That needs no layers and no peer.
+void Replayer::find_message_sizes(PreparedPlan& plan) {
+  PlanMessages& messages = *plan.messages;
+  messages.needs_sizes = false;
+  messages.skips_kernels = false;
+  compressor_->begin_block(messages, 1, gradients(), results());
+  for (std::size_t i = 0; i < plan.buckets.size(); ++i)
+    compressor_->compress(messages, i, *compute_stream_);
+  compressor_->end_iteration();
+  end_block(plan);
+}
+
 void Replayer::begin_block(PreparedPlan& plan, int iterations, Kernels kernels) {
   MERGEWISE_CHECK(iterations >= 1, "a block has at least one iteration");
   while (ends_.size() < static_cast<std::size_t>(iterations)) {
     ends_.push_back(device_.create_event(EventUse::kTime));
     backward_starts_.push_back(device_.create_event(EventUse::kHold));
   }
+  if (kernels == Kernels::kAsConfigured) make_ready(plan);
   if (plan.messages) {
-    const bool simulated = compression_.simulated && kernels != Kernels::kReal;
-    if (simulated && std::exchange(plan.messages->needs_sizes, false)) {
-      std::vector<Stamp> untimed;
-      run(plan, 1, untimed, Kernels::kReal);
-    }
-    plan.messages->skips_kernels = simulated;
+    plan.messages->skips_kernels = compression_.simulated && kernels != Kernels::kReal;
     const bool copies = buffers_ == Buffers::kCopy;
     compressor_->begin_block(*plan.messages, iterations, send_buffer(),
                              copies ? send_buffer() : results());

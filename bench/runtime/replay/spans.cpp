@@ -200,7 +200,7 @@ SpanSummary summarize_spans(const std::vector<RankStamps>& ranks) {
   MERGEWISE_CHECK(!ranks.empty() && !ranks[0].iterations.empty(), "there are stamps");
   const Stamp origin = ranks[0].iterations[0].begin;
   const std::size_t count = ranks[0].iterations.size();
-  const std::size_t first = count > 1 ? 1 : 0;
+  const std::size_t first = ranks[0].first_counted();
   SpanSummary summary;
   std::vector<std::vector<MeasuredSpan>> spans_by_iteration;
   for (std::size_t k = first; k < count; ++k) {

@@ -18,6 +18,13 @@ struct RankStamps {
   ClockSample before;
   ClockSample after;
   std::vector<IterationStamps> iterations;
+  /// The first iteration follows a barrier. It counts only if it is the only one, or if this says
+  /// that the timed steps follow a barrier too. encode() leaves this out.
+  bool counts_first = false;
+
+  [[nodiscard]] std::size_t first_counted() const {
+    return counts_first || iterations.size() < 2 ? 0 : 1;
+  }
 };
 
 /// Returns this rank's clock minus rank 0's at an instant, interpolated between the two samples.
@@ -33,8 +40,7 @@ struct SpanSummary {
   std::vector<Nanoseconds> iterations_ns;  ///< per iteration the maximum over ranks
 };
 
-/// All `ranks` must have the same iterations and spans, apart from the timestamps. The first
-/// iteration follows a barrier, and is left out unless it is the only one. A collective counts as
+/// All `ranks` must have the same iterations and spans, apart from the timestamps. A collective counts as
 /// "wait" until its last rank arrives, and as "transfer" from then on. Arrivals are compared on
 /// rank 0's clock, assuming linear drift.
 [[nodiscard]] SpanSummary summarize_spans(const std::vector<RankStamps>& ranks);

@@ -70,6 +70,7 @@ void Replayer::clear_outputs() {
 }
 
 void Replayer::reset_gradients() {
+  has_test_values_ = false;
   if (!device_.computes()) return;
   clear_outputs();
   if (!compressor_) return floats_.clear(gradients(), padded_elements());
@@ -96,6 +97,12 @@ void Replayer::fill_known_gradients(const PreparedPlan& plan) {
 }
 
 Nanoseconds Replayer::verify(PreparedPlan& plan) {
+  const Nanoseconds time = verify_only(plan);
+  reset_gradients();
+  return time;
+}
+
+Nanoseconds Replayer::verify_only(PreparedPlan& plan) {
   std::vector<Stamp> stamps;
   if (!device_.computes()) {
     run(plan, 1, stamps, Kernels::kReal);
@@ -108,6 +115,7 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
     run(plan, 1, stamps);
     plan.graph = std::move(timed);
   }
+  has_test_values_ = true;
   clear_outputs();
   fill_known_gradients(plan);
   if (plan.weights) weights_->fill_own_shards(*plan.weights);
@@ -123,7 +131,6 @@ Nanoseconds Replayer::verify(PreparedPlan& plan) {
     if (violation.empty()) throw;
   }
   if (plan.messages) plan.messages->totals = {};
-  reset_gradients();
   set_norm(plan, 0);
   if (violation.empty()) return static_cast<Nanoseconds>(stamps[1] - stamps[0]);
   throw VerificationError(fmt::format(

@@ -31,6 +31,7 @@ struct BenchmarkCase {
   std::string range{};  ///< its name in profilers: "resnet50, batch 32, ddp, int8"
   /// An earlier case with the same plan and replayer, and with no such case before it.
   std::optional<std::size_t> same_plan_as{};
+  Nanoseconds predicted_ns = 0;  ///< of a step; 0 if it is unknown
 };
 
 struct BenchmarkSettings {
@@ -51,6 +52,9 @@ struct BenchmarkSettings {
   /// The speed of real compute varies. Compute alone then runs in every round, and no case stops at
   /// its target before the others do, so that all medians cover the same time.
   bool real_compute = false;
+  /// The layers, the compressor and the link all wait for given times on the host. No clock rate,
+  /// cache or connection then has to settle before a long step takes its final time.
+  bool only_waits = false;
   /// Times the enqueueing of each plan, because a GPU may run faster than its host launches.
   bool watches_host = false;
   /// Measures compute alone again before each span pass, so that the two can be compared.
@@ -72,7 +76,7 @@ struct BenchmarkCaseResult {
   std::vector<std::size_t> rounds;  ///< the number of samples in each
   /// For each round, a bound on what rank 0's emulated link added to a step by ending late.
   std::vector<Nanoseconds> overruns_ns;
-  bool settled = false;  ///< Two successive blocks of its warm-up agreed.
+  bool settled = false;  ///< It needs no warm-up, or two successive blocks of it agreed.
   std::string stopped;   ///< "target", "max", "budget", "signal"
   LinkCounts link;       ///< of rank 0, over the measured blocks
   /// With a compressor, the totals since verification, summed over the ranks.

@@ -46,6 +46,7 @@ std::vector<std::string> Lockstep::exchange(const std::string& mine) {
 }
 
 std::vector<Nanoseconds> Lockstep::run_block(PreparedPlan& plan, int iterations) {
+  if (replayer_ != nullptr) replayer_->make_ready(plan);
   control_.barrier();
   std::vector<double> mine;
   if (replayer_ != nullptr) {
@@ -76,7 +77,7 @@ Lockstep::Verified Lockstep::verify(PreparedPlan& plan) {
   std::string failure;
   if (replayer_ != nullptr) {
     try {
-      time = replayer_->verify(plan);
+      time = replayer_->verify_only(plan);
     } catch (const VerificationError& error) {
       failure = error.what();
     }
@@ -93,12 +94,14 @@ Lockstep::Verified Lockstep::verify(PreparedPlan& plan) {
       result.failure = bytes.substr(size);
     }
   }
-  // Verification runs a compressor's real kernels, so its time is no estimate of a step that
-  // simulates them.
-  if (!failed &&
-      from_rank0(control_, int{replayer_ != nullptr && replayer_->simulates_kernels()}) != 0)
-    result.time_ns = run_block(plan, 1).front();
   return result;
+}
+
+// Verification runs a compressor's real kernels, so its time is no estimate of a step that
+// simulates them.
+Nanoseconds Lockstep::step_time(PreparedPlan& plan, const Verified& verified) {
+  const bool simulates = replayer_ != nullptr && replayer_->simulates_kernels();
+  return from_rank0(control_, int{simulates}) != 0 ? run_block(plan, 1).front() : verified.time_ns;
 }
 
 void Lockstep::compare_hashes(const std::vector<std::uint64_t>& hashes,

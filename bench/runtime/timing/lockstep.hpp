@@ -41,6 +41,8 @@ class Lockstep {
   };
   /// Runs one iteration with known gradients, and checks the results on all ranks.
   [[nodiscard]] Verified verify(PreparedPlan& plan);
+  /// Estimates a timed step of a plan that has passed this verification. That may take a step.
+  [[nodiscard]] Nanoseconds step_time(PreparedPlan& plan, const Verified& verified);
   /// Throws VerificationError, naming rank and label, where a rank has another hash than rank 0.
   void compare_hashes(const std::vector<std::uint64_t>& hashes,
                       const std::vector<std::string>& labels);

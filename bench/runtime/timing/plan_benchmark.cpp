@@ -76,13 +76,13 @@ class PlanBenchmark {
     return order;
   }
 
-  // Finding a late rank takes six recorded iterations, which three plans have with one less each.
-  [[nodiscard]] int span_iterations(std::size_t i) const {
-    return kSpanIterations - (timed_[i].has_long_steps() && distinct_plans_ >= 3 ? 1 : 0);
+  // Finding a late rank takes six recorded iterations, which three plans have with two each.
+  [[nodiscard]] int recorded_steps(std::size_t i) const {
+    return timed_[i].has_long_steps() && distinct_plans_ >= 3 ? 2 : kSpanIterations - 1;
   }
 
   [[nodiscard]] Nanoseconds span_time(std::size_t i) const {
-    return estimate(i) * span_iterations(i);
+    return estimate(i) * timed_[i].span_steps(recorded_steps(i));
   }
 
   // Estimates the time of all passes that follow the measured blocks.
@@ -176,6 +176,11 @@ class PlanBenchmark {
   void measure_compute_alone() {
     turn_to_compute_alone();
     const Nanoseconds first = ranks_.run_block(alone_, 1).front();
+    const bool is_a_whole_block = settings_.only_waits && first >= kLongStep && ranks_.block() == 1;
+    if (is_a_whole_block) {
+      result_.compute_alone_ns = {first};
+      return;
+    }
     if (settings_.graphs && common_ != nullptr) common_->capture(alone_);
     result_.compute_alone_ns = run_compute_alone(ranks_.block_of(first));
   }
@@ -276,7 +281,7 @@ class PlanBenchmark {
     if (settings_.interleave_compute_alone && ranks_.remaining() >= 2 * span_time(i))
       repeat_compute_alone();
     if (ranks_.remaining() < span_time(i)) return;
-    timed_[i].record_spans(span_iterations(i));
+    timed_[i].record_spans(recorded_steps(i));
     report(i, "recording the timeline", time_left());
   }
 

@@ -63,8 +63,10 @@ PairedEvaluator::Entry PairedEvaluator::make_entry(MergePlan plan) const {
 bool PairedEvaluator::verify(Entry& entry) {
   ranks_.compare_hashes({hash_of_(entry.plan)}, {settings_.label});
   const Lockstep::Verified verified = ranks_.verify(entry.prepared);
-  entry.time_ns = verified.time_ns;
-  if (verified.failure.empty()) return true;
+  if (verified.failure.empty()) {
+    entry.time_ns = ranks_.step_time(entry.prepared, verified);
+    return true;
+  }
   const std::size_t buckets = entry.plan.groups.size();
   failure_ = fmt::format("a plan that the search tried, with {} bucket{}, gives wrong sums: {}",
                          buckets, buckets == 1 ? "" : "s", verified.failure);

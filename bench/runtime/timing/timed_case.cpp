@@ -13,7 +13,6 @@
 namespace mergewise {
 namespace {
 
-constexpr Nanoseconds kLongStep = 100e6;
 // Each round runs half a block with the graph and half a block without it.
 constexpr int kLaunchRounds = 2;
 
@@ -68,12 +67,22 @@ void TimedCase::verify(const BenchmarkCaseResult* twin) {
   }
   result_.verified = verified.failure.empty();
   result_.failure = verified.failure;
+  // The verification times a simulated compressor's real kernels, and a prediction may be wrong.
+  const auto [shorter, longer] = std::minmax(verified.time_ns, asked_.predicted_ns);
+  is_steady_ = settings_.only_waits && shorter >= kLongStep;
+  if (!result_.verified) {
+    result_.estimate_ns = 0;  // A wrong plan takes no further part.
+  } else if (is_steady_) {
+    result_.estimate_ns = longer;
+  } else {
+    result_.estimate_ns = shares_verification ? verified.time_ns : ranks_.step_time(plan_, verified);
+  }
   result_.verification_ns = static_cast<double>(now() - begin);
-  // A wrong plan takes no further part.
-  result_.estimate_ns = result_.verified ? verified.time_ns : 0;
 }
 
 void TimedCase::warm_up(const WarmupHooks& hooks) {
+  result_.settled = is_steady_;
+  if (is_steady_) return;
   begin_pass("warming up", "warm-up");
   // Verifying long steps and timing their compute have warmed the device, like a first block.
   WarmupRule rule = settings_.warmup;
@@ -155,7 +164,14 @@ void TimedCase::compare_launches() {
   result_.launches = LaunchTimes{median(graphs), median(pieces)};
 }
 
-void TimedCase::record_spans(int steps) {
+// In blocks of one step, every timed step follows a barrier too.
+int TimedCase::span_steps(int recorded_steps) const {
+  const bool counts_first = is_steady_ && ranks_.block() == 1;
+  return recorded_steps + (counts_first ? 0 : 1);
+}
+
+void TimedCase::record_spans(int recorded_steps) {
+  const int steps = span_steps(recorded_steps);
   begin_pass("recording the timeline", "timeline");
   ControlPlane& control = ranks_.control();
   RankStamps mine{control.rank(), control.sample_clock(), {}, {}};
@@ -165,7 +181,7 @@ void TimedCase::record_spans(int steps) {
   mine.after = control.sample_clock();
   std::vector<RankStamps> all;
   for (const std::string& bytes : ranks_.exchange(replayer_ != nullptr ? encode(mine) : "")) {
-    if (!bytes.empty()) all.push_back(decode(bytes));
+    if (!bytes.empty()) all.emplace_back(decode(bytes)).counts_first = steps == recorded_steps;
   }
   SpanSummary summary = summarize_spans(all);
   summary.breakdown.observer_ns = median(summary.iterations_ns) - unobserved_step(result_);

@@ -9,7 +9,9 @@
 
 namespace mergewise {
 
-/// The steps of a pass that records events. The first one follows a barrier, and is left out.
+/// From this length on, a step averages out short disturbances itself.
+inline constexpr Nanoseconds kLongStep = 100e6;
+/// The steps of a pass that records events, of which the first is left out.
 inline constexpr int kSpanIterations = 4;
 
 /// All ranks must make the same calls. The passes throw BackendError if a rank or a collective
@@ -29,7 +31,8 @@ class TimedCase {
     std::function<bool()> has_time = [] { return true; };  ///< for another block
     std::function<void()> after_block = [] {};
   };
-  /// Runs blocks until their medians agree, as `settings.warmup` says.
+  /// Runs blocks until their medians agree, as `settings.warmup` says. Long steps that only
+  /// wait need none.
   void warm_up(const WarmupHooks& hooks);
   /// Runs a block of at most `max_steps` steps, and adds them to the samples. Profilers get `index`
   /// through `settings.while_measuring`.
@@ -40,14 +43,15 @@ class TimedCase {
   /// Times steps with the plan's graph and without it.
   void compare_launches();
   /// Records the breakdown and the timeline from this many steps. It needs samples.
-  void record_spans(int steps);
+  void record_spans(int recorded_steps);
+  /// Returns the steps that this takes. Most cases need one more, which follows a barrier.
+  [[nodiscard]] int span_steps(int recorded_steps) const;
   /// Checks the breakdown against what the device itself records. `alone` is the plan of compute
   /// alone, which the first call observes into `alone_observed`.
   void observe_activity(PreparedPlan& alone, std::optional<Observation>& alone_observed);
   /// Sums what the compressor has sent since the verification over the ranks.
   void count_messages();
 
-  /// Returns whether a step is so long that it averages out short disturbances itself.
   [[nodiscard]] bool has_long_steps() const;
   [[nodiscard]] Nanoseconds block_time() const { return result_.estimate_ns * block(); }
   /// Estimates the time of compare_launches().
@@ -67,6 +71,7 @@ class TimedCase {
   const BenchmarkSettings& settings_;
   BenchmarkCaseResult& result_;
   PreparedPlan plan_;
+  bool is_steady_ = false;  // Its first step takes as long as any later one.
 };
 
 }  // namespace mergewise
