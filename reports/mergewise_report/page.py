@@ -130,10 +130,10 @@ def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
         "duration": units.duration, "percent": units.percent, "size": units.size, "plural": units.plural,
         "change": units.change_text,
     }
-    return render(
+    return canvas.with_figures(lambda: render(
         "page.html.j2", filters, runs=runs, most_rows=MOST_ROWS_IN_A_FIGURE, DASH=units.DASH,
         most_buckets=buckets.MAX_DRAWN, most_sweeps=MOST_OPTION_SWEEPS, side_by_side=side_by_side.table(results),
-    )
+    ))
 
 
 def run_view(result: Result, ident: str, errors: Errors | None = None) -> RunView:

@@ -7,7 +7,7 @@ Figures are drawn at 72 dpi, so one point is one CSS pixel, and all text stays t
 import io
 import re
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -25,6 +25,7 @@ from matplotlib.path import Path
 from matplotlib.ticker import MaxNLocator
 
 from mergewise_report.figures.names import fitted
+from mergewise_report.figures.parallel import draw_all
 
 # Every colour is drawn as a placeholder that becomes var(--NAME) of report.css.
 INKS = (
@@ -36,6 +37,7 @@ SERIES = 20  # colours that tell strategies apart
 INKS += ["page", *(f"{kind}{shade}" for kind in ("gain", "loss") for shade in range(4)), "caution"]
 _PLACEHOLDER = re.compile(r"#fe01([0-9a-f]{2})")
 _PALETTE: ContextVar[dict[str, str] | None] = ContextVar("palette", default=None)
+_PENDING: ContextVar[list[Callable[[], str]] | None] = ContextVar("pending", default=None)
 _SETTINGS = {
     "svg.fonttype": "none",
     "svg.hashsalt": "mergewise",
@@ -268,8 +270,23 @@ def cut_mark(ax, middle, thick):
         strokes(ax, [line], "panel", 3, zorder=5)
 
 
+def with_figures(make_page: Callable[[], str]) -> str:
+    """Returns the page, whose figures are drawn together once it is known which of them it shows."""
+    pending = []
+    token = _PENDING.set(pending)
+    try:
+        page = make_page()
+    finally:
+        _PENDING.reset(token)
+    drawn = draw_all(pending)
+    return re.sub(r"<svg pending=(\d+)>", lambda found: drawn[int(found[1])], page)
+
+
 def render(draw, ident, label):
     """The figure that draw() makes, as inline SVG with ids of its own and `label` as alt text."""
+    if (pending := _PENDING.get()) is not None:
+        pending.append(partial(render, draw, ident, label))
+        return Markup(f"<svg pending={len(pending) - 1}>")
     buffer = io.StringIO()
     with matplotlib.rc_context(_SETTINGS), warnings.catch_warnings():
         warnings.filterwarnings("ignore", message="Glyph .* missing")
