@@ -57,6 +57,7 @@ nav:
       - install.md
       - models.md
       - experiments.md
+      - google-benchmark.md
       - troubleshooting.md
   - Extra tools:
       - advice.md

@@ -39,6 +39,7 @@ class Program:
     """The program under test; every call has a deadline, so that nothing hangs for ever."""
 
     path = PROGRAM
+    environment = staticmethod(clean_environment)
 
     @functools.cached_property
     def sanitized(self) -> bool:

@@ -51,8 +51,24 @@ def test_an_unknown_paper_is_refused_with_the_valid_ones(program):
 
 def test_the_terminal_has_only_the_claims_unless_it_is_asked(program):
     short, long = (program.run("reproduce", "omgs", *flags).stdout for flags in ((), ("--tables",)))
-    assert "fitted" in short.splitlines()[0] and "Inception-v4" in short and len(short.splitlines()) < 15
+    assert "fitted to their results" in short and "Inception-v4" in short and len(short.splitlines()) < 15
     assert long.startswith(short.partition("\n\n")[0]) and "Assumed:" in long
+
+
+def test_each_claim_has_its_verdict_and_its_figures_in_the_first_output(program):
+    words = ("reproduce", "all", "--no-report")
+    papers = json.loads(program.run(*words, "--json", MERGEWISE_REFERENCE="").stdout)["papers"]
+    claims = {claim["claimed"]: claim for paper in papers for claim in paper["claims"]}
+    verdicts = {claimed: claim["verdict"] for claimed, claim in claims.items()}
+    assert verdicts["optimal buckets"] == "does not hold" and verdicts["99 %"] == "reproduced"
+    assert verdicts["1.31 times as fast"] == "reproduced" and verdicts["3.26 times as fast"] == "not reproduced"
+    shown = program.run(*words, MERGEWISE_REFERENCE="", COLUMNS="80").stdout
+    assert max(len(line) for line in shown.partition("Not run")[0].splitlines()) <= 80
+    for claim in claims.values():
+        fitted = "" if claim["fitted"] == "nothing" else f" fitted to their results: {claim['fitted']}"
+        assert ("{verdict} {what} claimed: {claimed}; ours: {ours} ({difference})".format(**claim) + fitted
+                in " ".join(shown.split()))
+    assert "nothing" not in (claims["99 %"]["fitted"], claims["3.83 times as fast"]["fitted"])
 
 
 def test_the_claims_are_predicted_where_the_authors_make_them(program):

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/timing/plan_benchmark.hpp"
 
+#include "bench/runtime/timing/timed_case.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"
 #include "tests/unit/runtime/replay/thread_ranks.hpp"
@@ -8,7 +9,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <set>
+#include <thread>
 
 namespace mergewise {
 namespace {
@@ -71,6 +74,55 @@ TEST(PlanBenchmark, ACaseWithAnEarlierPlanSharesItsTimelineButNotItsSamples) {
   EXPECT_EQ(std::ranges::count(result.order, 2U), 6);
   benchmark.communicator.loses_last = true;
   EXPECT_NE(benchmark.run().cases[2].failure.find("strategy 'c'"), std::string::npos);
+}
+
+// Its collective makes a step long, and counts the steps.
+struct LongStepRig : BenchmarkRig {
+  LongStepRig() {
+    cases.resize(1);
+    cases[0].predicted_ns = kLongStep;
+    communicator.before_reduce = [this] {
+      ++steps;
+      std::this_thread::sleep_for(std::chrono::duration<double, std::nano>(kLongStep));
+    };
+    settings.only_waits = true;
+    settings.schedule.block = 1;
+    settings.stopping = {1e-9, 1, 1};
+  }
+  int steps = 0;
+};
+
+TEST(PlanBenchmark, LongStepsThatOnlyWaitAreVerifiedTimedAndRecordedWithoutAnyOtherStep) {
+  LongStepRig benchmark;
+  const BenchmarkCaseResult result = benchmark.run().cases.at(0);
+  EXPECT_TRUE(result.verified);
+  EXPECT_EQ(result.samples_ns.size(), 1U);
+  EXPECT_EQ(result.stamps.at(0).iterations.size() - result.stamps.at(0).first_counted(), 3U);
+  EXPECT_EQ(benchmark.steps, 1 + 1 + 3);
+}
+
+TEST(PlanBenchmark, RealWorkAndShortStepsKeepTheirWarmUpAndLeaveOutTheFirstRecordedStep) {
+  LongStepRig real;
+  real.settings.only_waits = false;
+  BenchmarkRig quick;
+  quick.settings.only_waits = true;
+  quick.cases[0].predicted_ns = kLongStep / 2;
+  for (const BenchmarkResult& result : {real.run(), quick.run()}) {
+    EXPECT_GE(result.cases[0].warmup_ns.size(), 2U);
+    EXPECT_EQ(result.cases[0].stamps.at(0).first_counted(), 1U);
+  }
+}
+
+TEST(PlanBenchmark, NoTimedStepSumsTheTestValues) {
+  BenchmarkRig benchmark;
+  std::vector<float> first_elements;
+  benchmark.communicator.before_reduce = [&] {
+    first_elements.push_back(*as_floats(benchmark.replayer->send_buffer()));
+  };
+  benchmark.cases.resize(1);
+  static_cast<void>(benchmark.run());
+  EXPECT_NE(first_elements.at(0), 0);
+  EXPECT_EQ(first_elements.at(1), 0);
 }
 
 TEST(PlanBenchmark, TakesOnlyItsMinimumFromTheTimeOfLaterOnes) {
