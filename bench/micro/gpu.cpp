@@ -64,8 +64,9 @@ class ReadyCompressor {
       stages_ = blocks_->stages();
     } else {
       messages_ = std::make_unique<CompressorRig>(id, count);
-      stages_ = {{"compress", messages_->compress_bytes(), [this] { messages_->compress(); }},
-                 {"decompress", messages_->decompress_bytes(), [this] { messages_->decompress(); }}};
+      stages_ = {
+          {"compress", messages_->compress_bytes(), [this] { messages_->compress(); }},
+          {"decompress", messages_->decompress_bytes(), [this] { messages_->decompress(); }}};
     }
     for (const BlockRig::Stage& stage : stages_) stage.enqueue();
     stream().synchronize();

@@ -240,9 +240,10 @@ std::string direction_of(const ErrorSummary& errors) {
 Claim error_claim(const PaperConfig& config, const std::string& key,
                   const std::vector<RatePrediction>& predictions, WhichPlan plan) {
   const ErrorSummary errors = errors_of(predictions, plan);
-  const ClaimVerdict verdict =
-      errors.cases == 0 ? ClaimVerdict::kUntested : verdict_by_errors(errors.median, errors.largest);
-  return config.claim(key, {.figure = text_of(errors), .difference = direction_of(errors), .verdict = verdict});
+  const ClaimVerdict verdict = errors.cases == 0 ? ClaimVerdict::kUntested
+                                                 : verdict_by_errors(errors.median, errors.largest);
+  return config.claim(
+      key, {.figure = text_of(errors), .difference = direction_of(errors), .verdict = verdict});
 }
 
 }  // namespace mergewise

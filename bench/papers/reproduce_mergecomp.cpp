@@ -205,11 +205,11 @@ std::vector<Claim> mergecomp_claims(const PaperConfig& config, const MergecompMa
       config.claim("scaling", {.figure = fmt::format("{:.1f} %", scaling),
                                .difference = fmt::format("{:+.1f} points", missed_points),
                                .verdict = verdict_by_errors(scaling_error, scaling_error)}),
-      config.claim(
-          "pcie",
-          {.figure = fmt::format("a median error of {:.1f} points on {} bars", median(errors), errors.size()),
-           .difference = fmt::format("the largest error is {:.0f} points", largest),
-           .verdict = verdict_by_errors(median(errors) / 100, largest / 100)}),
+      config.claim("pcie",
+                   {.figure = fmt::format("a median error of {:.1f} points on {} bars",
+                                          median(errors), errors.size()),
+                    .difference = fmt::format("the largest error is {:.0f} points", largest),
+                    .verdict = verdict_by_errors(median(errors) / 100, largest / 100)}),
       config.speed_up_claim("over_fp32", fastest.merged / *panel.fp32),
       config.speed_up_claim("miss", missed.merged / missed.layer_wise)};
   for (Claim& claim : claims)

@@ -55,8 +55,8 @@ FigureTable cost_table(const Node& node, const std::filesystem::path& clusters, 
                             line.b_ns_per_byte / bound});
       if (algorithm_from(name) == Algorithm::kDoubleTreePublished) {
         const bool is_possible = line.b_ns_per_byte >= bound;
-        ours = {.figure = fmt::format("at {} ranks, that b is {:.2f} times the bandwidth bound", ranks,
-                                      line.b_ns_per_byte / bound),
+        ours = {.figure = fmt::format("at {} ranks, that b is {:.2f} times the bandwidth bound",
+                                      ranks, line.b_ns_per_byte / bound),
                 .difference = is_possible ? "within the bandwidth bound"
                                           : "below the bandwidth bound: not possible as published",
                 .verdict = is_possible ? ClaimVerdict::kReproduced : ClaimVerdict::kRefuted};
@@ -204,10 +204,11 @@ OurResult gap_to_optimum(const std::vector<Simulated>& results) {
   std::vector<double> gaps;
   for (const Simulated& result : results) gaps.push_back(result.mg_wfbp / result.optimal - 1);
   const auto misses = std::ranges::count_if(gaps, [](double gap) { return gap > kTie; });
-  return {.figure = fmt::format("a step over 1 % longer than the optimum in {} of {} cases", misses,
-                                gaps.size()),
-          .difference = fmt::format("at most {:.1f} % above the optimum", 100 * std::ranges::max(gaps)),
-          .verdict = misses == 0 ? ClaimVerdict::kReproduced : ClaimVerdict::kRefuted};
+  return {
+      .figure = fmt::format("a step over 1 % longer than the optimum in {} of {} cases", misses,
+                            gaps.size()),
+      .difference = fmt::format("at most {:.1f} % above the optimum", 100 * std::ranges::max(gaps)),
+      .verdict = misses == 0 ? ClaimVerdict::kReproduced : ClaimVerdict::kRefuted};
 }
 
 void add_scaling(const PaperConfig& config, const PaperInputs& inputs, Reproduction& paper) {

@@ -43,10 +43,13 @@ json to_json(const FigureTable& table) {
 }
 
 json to_json(const Claim& claim) {
-  return {{"what", claim.what},   {"claimed", claim.claimed},
-          {"ours", claim.ours},   {"difference", claim.difference},
-          {"cause", claim.cause}, {"fitted", claim.fitted},
-{"verdict", name_of(claim.verdict)}};
+  return {{"what", claim.what},
+          {"claimed", claim.claimed},
+          {"ours", claim.ours},
+          {"difference", claim.difference},
+          {"cause", claim.cause},
+          {"fitted", claim.fitted},
+          {"verdict", name_of(claim.verdict)}};
 }
 
 json to_json(const Reproduction& paper) {

@@ -9,8 +9,9 @@
 
 namespace mergewise {
 
-/// Returns the keys "mergewise_*" with their texts. The ranks must be connected. `mergewise compare`
-/// pairs two files only if these texts are equal, so a change of their words ends users' histories.
+/// Returns the keys "mergewise_*" with their texts. The ranks must be connected. `mergewise
+/// compare` pairs two files only if these texts are equal, so a change of their words ends users'
+/// histories.
 [[nodiscard]] std::map<std::string, std::string> machine_context(Testbed& testbed);
 
 }  // namespace mergewise

@@ -15,7 +15,8 @@ namespace mergewise {
 
 /// Returns "step/MODEL/STRATEGY/COMPRESSOR/batch:B[/ratio:R]/ranks:N" for each of these cases, with
 /// options after commas. A name depends only on what was asked for its own case, so that a history
-/// survives a changed plan or a longer config. If a ratio chooses the batch, that is "batch:fitted".
+/// survives a changed plan or a longer config. If a ratio chooses the batch, that is
+/// "batch:fitted".
 [[nodiscard]] std::vector<std::string> step_names(const RunSettings& settings);
 
 }  // namespace mergewise

@@ -43,7 +43,8 @@ class StepReplay {
     BenchmarkSettings settings;
     const BenchmarkCase asked;
     Lockstep ranks;
-    BenchmarkResult result{{BenchmarkCaseResult()}};
+    BenchmarkResult result{
+        .cases = {BenchmarkCaseResult()}, .compute_alone_ns = {}, .order = {}};
     TimedCase timed;
   };
 

@@ -82,8 +82,9 @@ class Leader {
  private:
   void run_library(const LibraryFlags& flags) {
     const auto display = strict_reporter(flags.format, without_times_);
-    const auto file =
-        flags.out.empty() ? nullptr : strict_reporter(flags.out_format, without_times_, &lost_output_);
+    const auto file = flags.out.empty()
+                          ? nullptr
+                          : strict_reporter(flags.out_format, without_times_, &lost_output_);
     // The library writes to std::cout, which leads to standard error once the output is reserved.
     __gnu_cxx::stdio_sync_filebuf<char> buffer(standard_output());
     std::ostream output(&buffer);
@@ -92,7 +93,8 @@ class Leader {
   }
 
   void time_case(std::size_t index, benchmark::State& state) {
-    const StepRequest request{.index = index, .steps = static_cast<std::int64_t>(state.max_iterations)};
+    const StepRequest request{.index = index,
+                              .steps = static_cast<std::int64_t>(state.max_iterations)};
     static_cast<void>(from_rank0(testbed_.control, request));
     const StepOutcome outcome = replay_.time(request.index, request.steps);
     kinds_.insert(outcome.kind);

@@ -12,8 +12,8 @@ namespace mergewise {
 void list_steps(const RunSettings& settings, const LibraryFlags& flags);
 
 /// Times the cases that the filter selects. All ranks must call this, after initialize_library().
-/// `obstacle` is why rank 0 cannot start, or "". Returns ExitCode::kRunFailed on all ranks if a case
-/// failed. Throws InputError if the ranks cannot start, or if every case was skipped.
+/// `obstacle` is why rank 0 cannot start, or "". Returns ExitCode::kRunFailed on all ranks if a
+/// case failed. Throws InputError if the ranks cannot start, or if every case was skipped.
 [[nodiscard]] ExitCode steps_session(const RunSettings& asked, const RankAddress& address,
                                      const LibraryFlags& flags, const std::string& obstacle);
 

@@ -68,7 +68,8 @@ std::vector<Lateness> lateness_of(const std::vector<RankStamps>& ranks) {
   std::vector<Lateness> all;
   if (ranks.size() < 2) return all;
   const RankStamps& first = ranks.front();
-  for (std::size_t iteration = first.first_counted(); iteration < first.iterations.size(); ++iteration) {
+  for (std::size_t iteration = first.first_counted(); iteration < first.iterations.size();
+       ++iteration) {
     Lateness late = lateness_of(ranks, iteration);
     if (!late.last.empty()) all.push_back(std::move(late));
   }

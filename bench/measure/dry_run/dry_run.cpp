@@ -137,7 +137,8 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   dry.search_ns = searches_time(config, set);
   dry.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
   // With real GEMMs, the compute without communication is measured like one more case.
-  if (settings.real_compute) dry.need_ns += case_need(config, asked, config.accumulation * dry.passes_ns);
+  if (settings.real_compute)
+    dry.need_ns += case_need(config, asked, config.accumulation * dry.passes_ns);
   const GradientMemory gradients =
       gradient_memory(settings, *asked.job, asked.compressor, asked.ranks, bucket);
   dry.memory = std::max(gradients.calibration,

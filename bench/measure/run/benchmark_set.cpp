@@ -50,7 +50,8 @@ std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::str
   return cases;
 }
 
-BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& set, const Replay& replay, const Budget& budget) {
+BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& set,
+                                     const Replay& replay, const Budget& budget) {
   const RunConfig& config = run.config;
   BenchmarkSettings settings;
   settings.title = set.asked.title_with_ranks();
@@ -83,7 +84,8 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.only_waits = only_waits(config, set.asked);
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
-  if (replay.link != nullptr) settings.link_counts = [link = replay.link] { return link->counts(); };
+  if (replay.link != nullptr)
+    settings.link_counts = [link = replay.link] { return link->counts(); };
   return settings;
 }
 

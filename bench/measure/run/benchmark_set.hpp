@@ -9,7 +9,8 @@ namespace mergewise {
 
 /// Returns a case for each planned strategy. `range` begins their names in profilers, and `swept`
 /// has a replay for each setting of `nccl_sweep`.
-[[nodiscard]] std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::string& range,
+[[nodiscard]] std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set,
+                                                         const std::string& range,
                                                          const std::vector<Replay>& swept = {});
 
 /// Returns how the config and the budget have these cases timed on this replay.

@@ -12,7 +12,8 @@
 namespace mergewise {
 
 /// Returns the need of a case of this set whose iteration takes `step_ns`.
-[[nodiscard]] Nanoseconds case_need(const RunConfig& config, const CaseSet& set, Nanoseconds step_ns);
+[[nodiscard]] Nanoseconds case_need(const RunConfig& config, const CaseSet& set,
+                                    Nanoseconds step_ns);
 
 /// Guesses each set's need from its modeled layer times and the nominal rate of an emulated link.
 [[nodiscard]] std::vector<Nanoseconds> guess_needs(const RunConfig& config,

@@ -43,7 +43,8 @@ class RankSession {
   void guarded(const std::function<void()>& work);
   /// Does the same with a testbed. If `work` throws StoppedBySignal, `before_stop` is called, and
   /// all ranks stop.
-  void measure(const std::function<void(Testbed&)>& work, const std::function<void()>& before_stop = [] {});
+  void measure(
+      const std::function<void(Testbed&)>& work, const std::function<void()>& before_stop = [] {});
   /// Ends a run that cannot start. Throws InputError on the ranks that print, and returns its exit
   /// code on the others.
   [[nodiscard]] ExitCode refuse(const std::string& reason) const;

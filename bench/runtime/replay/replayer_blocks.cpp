@@ -22,7 +22,8 @@ void Replayer::make_ready(PreparedPlan& plan) {
   if (needs_sizes) find_message_sizes(plan);
 }
 
-// Compresses each bucket once, from an empty error-feedback state. That needs no layers and no peer.
+// Compresses each bucket once, from an empty error-feedback state. That needs no layers and no
+// peer.
 void Replayer::find_message_sizes(PreparedPlan& plan) {
   PlanMessages& messages = *plan.messages;
   messages.needs_sizes = false;

@@ -40,9 +40,9 @@ struct SpanSummary {
   std::vector<Nanoseconds> iterations_ns;  ///< per iteration the maximum over ranks
 };
 
-/// All `ranks` must have the same iterations and spans, apart from the timestamps. A collective counts as
-/// "wait" until its last rank arrives, and as "transfer" from then on. Arrivals are compared on
-/// rank 0's clock, assuming linear drift.
+/// All `ranks` must have the same iterations and spans, apart from the timestamps. A collective
+/// counts as "wait" until its last rank arrives, and as "transfer" from then on. Arrivals are
+/// compared on rank 0's clock, assuming linear drift.
 [[nodiscard]] SpanSummary summarize_spans(const std::vector<RankStamps>& ranks);
 
 /// Returns the sum of an iteration's collectives, without the time that a rank waits for another.

@@ -23,8 +23,9 @@ struct EvaluatorSettings {
       observe;  ///< called after each probe, on every rank; may be empty
 };
 
-/// Estimates how long a PairedEvaluator without a budget takes for candidates with these step times,
-/// in blocks of `block` steps. The time that verification spends outside its step is left out.
+/// Estimates how long a PairedEvaluator without a budget takes for candidates with these step
+/// times, in blocks of `block` steps. The time that verification spends outside its step is left
+/// out.
 [[nodiscard]] Nanoseconds search_time(Nanoseconds reference_ns,
                                       std::span<const Nanoseconds> candidates_ns, int block);
 

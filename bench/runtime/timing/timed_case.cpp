@@ -75,7 +75,8 @@ void TimedCase::verify(const BenchmarkCaseResult* twin) {
   } else if (is_steady_) {
     result_.estimate_ns = longer;
   } else {
-    result_.estimate_ns = shares_verification ? verified.time_ns : ranks_.step_time(plan_, verified);
+    result_.estimate_ns =
+        shares_verification ? verified.time_ns : ranks_.step_time(plan_, verified);
   }
   result_.verification_ns = static_cast<double>(now() - begin);
 }
