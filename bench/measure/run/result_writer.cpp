@@ -50,6 +50,21 @@ void ResultWriter::write() {
   if (finished_verdict) result_.verdict = std::move(*finished_verdict);
 }
 
+// Every rank waits while rank 0 writes. A short write is repeated sooner, since few would notice
+// it.
+void ResultWriter::write_and_pause() {
+  constexpr Stamp kLongWrite = 50'000'000;
+  const Stamp begin = now();
+  write();
+  const Stamp took = now() - begin;
+  const bool starts_a_set = partial_.empty();
+  if (took >= kLongWrite) {
+    next_write_ = begin + 100 * took;
+  } else {
+    next_write_ = starts_a_set ? 0 : begin + 20 * took;
+  }
+}
+
 void ResultWriter::conclude() {
   result_.verdict = decide_verdict(result_.cases);
   has_verdict_ = true;
@@ -108,10 +123,7 @@ void ResultWriter::update_set(const SetRecords& set, const BenchmarkResult& so_f
     record.status = CaseStatus::kPartial;
     record.reason = "still being measured";
   }
-  if (const Stamp begin = now(); begin >= next_write_ && has_measurements(partial_)) {
-    write();
-    next_write_ = begin + 20 * (now() - begin);
-  }
+  if (now() >= next_write_ && has_measurements(partial_)) write_and_pause();
   const Nanoseconds timeout = set.settings.config.deadline_ns;
   if (!failure_.empty() && static_cast<double>(now() - failing_since_) >= timeout)
     throw BackendError("its disk has taken no result for " + human_time(timeout));
@@ -155,8 +167,7 @@ void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
   conclude();
   partial_.clear();
   trace_.clear();
-  next_write_ = 0;
-  write();
+  write_and_pause();
 }
 
 void ResultWriter::complete(const Advisor& advisor, bool all_started) {

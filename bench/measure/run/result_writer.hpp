@@ -63,6 +63,7 @@ class ResultWriter {
 
  private:
   void write();
+  void write_and_pause();
   // Decides the verdict and the conclusion on the finished cases.
   void conclude();
   [[nodiscard]] std::string saved_files_message() const;

@@ -26,33 +26,37 @@ bool is_sparsifier(const CompressorSpec& spec) {
   });
 }
 
-// The old values are not kept.
-void make_room(std::vector<float>& values, std::size_t count) {
-  if (count <= values.capacity()) return;
-  values = std::vector<float>();
-  values.reserve(count);
-  prefer_huge_pages(values.data(), count * sizeof(float));
+// Returns so many floats, whose values are unspecified.
+std::span<float> room_in(std::vector<float>& values, std::size_t count) {
+  if (count > values.size()) {
+    values = std::vector<float>();
+    values.reserve(count);
+    prefer_huge_pages(values.data(), count * sizeof(float));
+    values.resize(count);
+  }
+  return std::span(values).first(count);
 }
 
 }  // namespace
 
 CompressedReference::CompressedReference(const CompressorSpec& spec, std::uint32_t iteration,
-                                         int rank, int ranks, DType dtype, Gather gather, int steps)
+                                         int rank, int ranks, DType dtype, Gather gather, int steps,
+                                         std::shared_ptr<ReferenceMemory> memory)
     : compressor_(make_host_compressor(spec)),
       first_iteration_(iteration),
       last_iteration_(iteration + static_cast<std::uint32_t>(steps - 1)),
       rank_(rank),
       ranks_(ranks),
       dtype_(dtype),
-      gather_(std::move(gather)) {}
+      gather_(std::move(gather)),
+      memory_(std::move(memory)) {}
 
 CompressedReference::Expected CompressedReference::of(
     const BucketLayout& layout, std::size_t begin,
     const std::vector<std::size_t>& tensor_elements) {
   const std::size_t elements = layout.elements();
   const auto ranks = static_cast<std::size_t>(ranks_);
-  make_room(gradient_, elements);
-  gradient_.resize(elements);
+  gradient_ = room_in(memory_->gradient, elements);
   message_bytes_ = compressor_->message_bytes(layout);
   message_.resize((message_bytes_ / sizeof(std::uint64_t) + 2) * sizeof(std::uint64_t));
   received_.assign(received_size(*compressor_, message_bytes_, ranks_), std::byte{0});
@@ -63,8 +67,7 @@ CompressedReference::Expected CompressedReference::of(
     if (gathers && rank != rank_) continue;
     std::size_t offset = 0;
     for (std::size_t i = 0; i < tensor_elements.size(); ++i) {
-      fill_small_gradient(std::span(gradient_).subspan(offset, tensor_elements[i]), rank,
-                          begin + i);
+      fill_small_gradient(gradient_.subspan(offset, tensor_elements[i]), rank, begin + i);
       offset += tensor_elements[i];
     }
     MERGEWISE_CHECK(offset == elements, "the layout is that of the tensors");
@@ -86,17 +89,18 @@ CompressedReference::Expected CompressedReference::of(
 }
 
 void CompressedReference::make_message(const BucketLayout& layout, int rank) {
-  make_room(state_, compressor_->state_floats() * gradient_.size());
-  state_.assign(compressor_->state_floats() * gradient_.size(), 0.0F);
+  const std::span<float> state = room_in(rank == rank_ ? memory_->own_state : memory_->other_state,
+                                         compressor_->state_floats() * gradient_.size());
+  if (!state.empty()) std::memset(state.data(), 0, state.size_bytes());
   CompressStats facts;
   for (std::uint32_t iteration = first_iteration_; iteration != last_iteration_ + 1; ++iteration) {
     const CompressStep step{iteration, static_cast<std::uint16_t>(rank),
                             static_cast<std::uint32_t>(ranks_)};
     facts = {};
-    compressor_->compress(layout, step, gradient_, state_, message_,
+    compressor_->compress(layout, step, gradient_, state, message_,
                           std::as_writable_bytes(std::span(scratch_)), facts);
   }
-  if (rank == rank_) std::swap(own_state_, state_);
+  if (rank == rank_) own_state_ = state;
   std::memcpy(std::span(message_).last(sizeof facts.bytes).data(), &facts.bytes,
               sizeof facts.bytes);
 }

@@ -14,6 +14,14 @@
 
 namespace mergewise {
 
+/// The large buffers of a CompressedReference. Fresh pages cost more than the reference's own work,
+/// so the references of several plans can share them, one after the other.
+struct ReferenceMemory {
+  std::vector<float> gradient;  ///< of one rank after the other, and at last their mean
+  std::vector<float> own_state;
+  std::vector<float> other_state;
+};
+
 /// Compresses a bucket's small test gradients on the calling thread, starting from zero
 /// error-feedback state, and decompresses the messages of all ranks. It holds one rank's gradient
 /// and all messages of one bucket at a time.
@@ -27,8 +35,10 @@ class CompressedReference {
   /// calls. Messages with a value for every element are too large to gather, so it makes them all.
   /// The expected values are those after `steps` iterations on the same gradients, of which
   /// `iteration` is the first.
-  CompressedReference(const CompressorSpec& spec, std::uint32_t iteration, int rank, int ranks,
-                      DType dtype, Gather gather = {}, int steps = 1);
+  CompressedReference(
+      const CompressorSpec& spec, std::uint32_t iteration, int rank, int ranks, DType dtype,
+      Gather gather = {}, int steps = 1,
+      std::shared_ptr<ReferenceMemory> memory = std::make_shared<ReferenceMemory>());
 
   struct Expected {
     std::span<const float> mean;
@@ -55,9 +65,9 @@ class CompressedReference {
   int ranks_;
   DType dtype_;
   Gather gather_;
-  std::vector<float> gradient_;  // of one rank after the other, and at last their mean
-  std::vector<float> state_;
-  std::vector<float> own_state_;
+  std::shared_ptr<ReferenceMemory> memory_;
+  std::span<float> gradient_;       // the bucket's part of that memory
+  std::span<float> own_state_;      // likewise
   std::vector<std::byte> message_;  // padded to 8 bytes, and followed by its used size
   std::size_t message_bytes_ = 0;
   std::vector<std::byte> gathered_;

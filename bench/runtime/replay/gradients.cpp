@@ -36,6 +36,23 @@ int sum_of_ranks(int ranks) {
   return whole * (kRankPeriod * (kRankPeriod - 1) / 2) + rest * (rest - 1) / 2;
 }
 
+#ifdef __x86_64__
+template <typename Loop>
+__attribute__((target("avx2"), flatten)) auto with_avx2(const Loop& loop) {
+  return loop();
+}
+#endif
+
+// Before AVX2, x86 multiplies vectors of 32-bit integers at a third of the speed. All values are
+// small integers, so the instructions do not change them.
+template <typename Loop>
+auto vectorized(const Loop& loop) {
+#ifdef __x86_64__
+  if (__builtin_cpu_supports("avx2") != 0) return with_avx2(loop);
+#endif
+  return loop();
+}
+
 }  // namespace
 
 float local_gradient(int rank, std::size_t tensor, std::size_t element) {
@@ -49,9 +66,10 @@ float reduced_gradient(int ranks, std::size_t tensor, std::size_t element) {
 }
 
 void fill_gradient(std::span<float> values, int rank, std::size_t tensor, std::size_t first) {
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    values[i] = local_gradient(rank, tensor, first + i);
-  }
+  vectorized([=] {
+    for (std::size_t i = 0; i < values.size(); ++i)
+      values[i] = local_gradient(rank, tensor, first + i);
+  });
 }
 
 float small_gradient(int rank, std::size_t tensor, std::size_t element) {
@@ -64,9 +82,10 @@ float small_gradient(int rank, std::size_t tensor, std::size_t element) {
 }
 
 void fill_small_gradient(std::span<float> values, int rank, std::size_t tensor, std::size_t first) {
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    values[i] = small_gradient(rank, tensor, first + i);
-  }
+  vectorized([=] {
+    for (std::size_t i = 0; i < values.size(); ++i)
+      values[i] = small_gradient(rank, tensor, first + i);
+  });
 }
 
 void fill_normal(std::span<float> values, std::uint64_t seed) {
@@ -89,10 +108,12 @@ void fill_normal(std::span<float> values, std::uint64_t seed) {
 std::optional<GradientMismatch> find_mismatch(std::span<const float> values, int ranks,
                                               std::size_t tensor, std::size_t first) {
   // A loop without an exit is vectorized.
-  int differs = 0;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    differs |= static_cast<int>(values[i] != reduced_gradient(ranks, tensor, first + i));
-  }
+  const int differs = vectorized([=] {
+    int any = 0;
+    for (std::size_t i = 0; i < values.size(); ++i)
+      any |= static_cast<int>(values[i] != reduced_gradient(ranks, tensor, first + i));
+    return any;
+  });
   for (std::size_t i = 0; differs != 0 && i < values.size(); ++i) {
     const float expected = reduced_gradient(ranks, tensor, first + i);
     // Written so that NaN counts as a mismatch.

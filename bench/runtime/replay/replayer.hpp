@@ -27,6 +27,7 @@
 namespace mergewise {
 
 class OrderCheck;
+struct ReferenceMemory;
 
 /// Enqueues a collective in place on `count` elements. For an all-gather, `count` includes the
 /// shards of all ranks. An all-to-all does not work in place, and is not allowed.
@@ -300,7 +301,8 @@ class Replayer {
   std::unique_ptr<Buffer> mean_buffer_;
   std::unique_ptr<BucketCompressor> compressor_;
   std::unique_ptr<GatheredWeights> weights_;
-  DeviceFloats floats_;    // of gradients and results
+  std::shared_ptr<ReferenceMemory> reference_memory_;  // only between verifications
+  DeviceFloats floats_;                                // of gradients and results
   DeviceFloats state_io_;  // of the error-feedback state, which is always fp32
   // The events must be declared before the streams, whose destructors still run queued records.
   std::unique_ptr<Event> start_;

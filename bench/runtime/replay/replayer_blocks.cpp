@@ -13,6 +13,7 @@ namespace mergewise {
 
 // Simulated kernels read no gradients, unless the sizes of their messages are still to be found.
 void Replayer::make_ready(PreparedPlan& plan) {
+  reference_memory_.reset();
   const bool needs_sizes = simulates_kernels() && plan.messages && plan.messages->needs_sizes;
   if (has_test_values_ && (needs_sizes || !simulates_kernels())) {
     reset_gradients();

@@ -98,6 +98,7 @@ void Replayer::fill_known_gradients(const PreparedPlan& plan) {
 
 Nanoseconds Replayer::verify(PreparedPlan& plan) {
   const Nanoseconds time = verify_only(plan);
+  reference_memory_.reset();
   reset_gradients();
   return time;
 }
@@ -211,9 +212,10 @@ void Replayer::check_norm(const PreparedPlan& plan) {
 
 void Replayer::check_means(const PreparedPlan& plan, std::uint32_t iteration, int steps) {
   CheckedGather ranks(device_, communicator_, *communication_stream_);
-  CompressedReference reference(compressor_->spec(), iteration, communicator_.rank(),
-                                communicator_.size(), dtype_,
-                                or_fail(ranks, plan, communicator_.rank()), steps);
+  if (!reference_memory_) reference_memory_ = std::make_shared<ReferenceMemory>();
+  CompressedReference reference(
+      compressor_->spec(), iteration, communicator_.rank(), communicator_.size(), dtype_,
+      or_fail(ranks, plan, communicator_.rank()), steps, reference_memory_);
   std::exception_ptr failure;
   const std::size_t floats = compression_.compressor->format().state_floats();
   for (std::size_t i = 0; i < plan.buckets.size(); ++i) {

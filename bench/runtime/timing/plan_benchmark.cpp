@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <deque>
 #include <numeric>
 #include <optional>
@@ -19,6 +20,9 @@ namespace {
 
 // This stands for compute alone among the indices of the cases.
 constexpr auto kComputeAlone = static_cast<std::size_t>(-1);
+
+// Finding a late rank takes so many recorded steps, of any plans.
+constexpr int kStepsForLateRank = 6;
 
 // Decides which pass of which case runs next, and whether the budget has time for it.
 class PlanBenchmark {
@@ -33,6 +37,7 @@ class PlanBenchmark {
         spare_ns_(from_rank0(control, settings.spare_ns)),
         distinct_plans_(std::ranges::count_if(
             cases, [](const BenchmarkCase& own) { return !own.same_plan_as; })),
+        steps_beyond_one_each_(kStepsForLateRank - distinct_plans_),
         random_(settings.seed) {
     result_.cases.resize(cases.size());
   }
@@ -76,9 +81,10 @@ class PlanBenchmark {
     return order;
   }
 
-  // Finding a late rank takes six recorded iterations, which three plans have with two each.
   [[nodiscard]] int recorded_steps(std::size_t i) const {
-    return timed_[i].has_long_steps() && distinct_plans_ >= 3 ? 2 : kSpanIterations - 1;
+    return timed_[i].has_long_steps() && 2 * distinct_plans_ >= kStepsForLateRank
+               ? 2
+               : kSpanIterations - 1;
   }
 
   [[nodiscard]] Nanoseconds span_time(std::size_t i) const {
@@ -265,6 +271,20 @@ class PlanBenchmark {
     report(i, "measuring", time_left());
   }
 
+  // Steady steps are all alike, so one that is as long as the median stands for them.
+  void record_spans(std::size_t i) {
+    constexpr double kSameStep = 0.005;
+    const bool one_may_do = timed_[i].is_steady() && steps_beyond_one_each_ <= 0;
+    if (one_may_do) {
+      timed_[i].record_spans(1);
+      const Nanoseconds difference = result_.cases[i].breakdown.value().observer_ns;
+      const bool is_typical = std::abs(difference) <= kSameStep * estimate(i);
+      if (is_typical || ranks_.remaining() < span_time(i)) return;
+    }
+    timed_[i].record_spans(recorded_steps(i));
+    steps_beyond_one_each_ -= recorded_steps(i) - 1;
+  }
+
   // Runs the passes that say where the time of the measured steps went.
   void explain(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
@@ -281,7 +301,7 @@ class PlanBenchmark {
     if (settings_.interleave_compute_alone && ranks_.remaining() >= 2 * span_time(i))
       repeat_compute_alone();
     if (ranks_.remaining() < span_time(i)) return;
-    timed_[i].record_spans(recorded_steps(i));
+    record_spans(i);
     report(i, "recording the timeline", time_left());
   }
 
@@ -297,6 +317,7 @@ class PlanBenchmark {
   const BenchmarkObserver& observer_;
   const Nanoseconds spare_ns_;
   const std::ptrdiff_t distinct_plans_;
+  std::ptrdiff_t steps_beyond_one_each_;  // that the timelines must still record
   SplitMix64 random_;
   BenchmarkResult result_;
   std::deque<TimedCase> timed_;  // by case; each writes to its part of `result_`

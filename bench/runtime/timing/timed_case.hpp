@@ -53,6 +53,8 @@ class TimedCase {
   void count_messages();
 
   [[nodiscard]] bool has_long_steps() const;
+  /// Returns whether its steps are long and only wait, so that the first is like all others.
+  [[nodiscard]] bool is_steady() const { return is_steady_; }
   [[nodiscard]] Nanoseconds block_time() const { return result_.estimate_ns * block(); }
   /// Estimates the time of compare_launches().
   [[nodiscard]] Nanoseconds launches_time() const;

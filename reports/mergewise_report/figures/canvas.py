@@ -4,6 +4,7 @@
 Figures are drawn at 72 dpi, so one point is one CSS pixel, and all text stays text.
 """
 
+import gc
 import io
 import re
 import warnings
@@ -11,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from functools import partial
+from functools import lru_cache, partial
 from types import ModuleType
 from xml.etree import ElementTree
 
@@ -278,7 +279,12 @@ def with_figures(make_page: Callable[[], str]) -> str:
         page = make_page()
     finally:
         _PENDING.reset(token)
-    drawn = draw_all(pending)
+    # The results are millions of live objects, which the collector would visit again and again.
+    gc.freeze()
+    try:
+        drawn = draw_all(pending)
+    finally:
+        gc.unfreeze()
     return re.sub(r"<svg pending=(\d+)>", lambda found: drawn[int(found[1])], page)
 
 
@@ -400,6 +406,7 @@ def compact_path(d):
     return "".join(out)
 
 
+@lru_cache(maxsize=1 << 16)
 def _short(value):
     text = f"{float(value):.2f}".rstrip("0").rstrip(".")
     return "0" if text == "-0" else text
