@@ -106,6 +106,7 @@ Nanoseconds Calibrator::warm_up(std::size_t size) {
     time = measure(bytes, CostVariant::kBackToBack, 1);
   }
   warm_ = true;
+  is_warm_up_typical_ = last_wall_ <= 1.1 * expected;
   return time;
 }
 
@@ -130,7 +131,12 @@ std::vector<Bytes> Calibrator::sizes_from(std::size_t size) const {
 void Calibrator::try_size(std::size_t variant, Bytes bytes, Nanoseconds estimate) {
   const int repetitions = min_repetitions(settings_.variants[variant], estimate);
   Cell cell{variant, bytes, 0, repetitions, 0, repetitions, 0, {}};
-  cell.trial = measure(bytes, settings_.variants[variant], cell.repetitions);
+  // The warm-up was this very measurement, unless it took longer than the previous size suggests.
+  const bool repeats_warm_up = is_warm_up_typical_ && repetitions == 1 &&
+                               settings_.variants.size() == 1 &&
+                               settings_.variants[variant] == CostVariant::kBackToBack;
+  cell.trial =
+      repeats_warm_up ? estimate : measure(bytes, settings_.variants[variant], cell.repetitions);
   Trials& trials = trials_[variant];
   trials.operations = cell.trial * cell.repetitions;
   trials.overhead = cell.overhead = std::max(last_wall_ - trials.operations, 0.0);

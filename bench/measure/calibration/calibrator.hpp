@@ -81,9 +81,10 @@ class Calibrator {
   Stamp started_;
   Nanoseconds budget_ = 0;  // rank 0's
   std::vector<Cell> cells_;
-  std::vector<Trials> trials_;  // by variant
-  Nanoseconds last_wall_ = 0;   // the latest measurement's wall time
-  bool warm_ = false;           // The very first operation has run, whose time is not used.
+  std::vector<Trials> trials_;       // by variant
+  Nanoseconds last_wall_ = 0;        // the latest measurement's wall time
+  bool is_warm_up_typical_ = false;  // of the size that is being tried
+  bool warm_ = false;                // The very first operation has run, whose time is not used.
   bool stopped_ = false;
   bool out_of_time_ = false;
 };

@@ -93,7 +93,9 @@ Replayer::Replayer(Device& device, Communicator& communicator, Compute& compute,
   }
   if (!compressor_) return;
   mean_buffer_ = device.allocate(bytes);
-  reset_gradients();
+  // Simulated kernels read no values, and whatever needs some makes its own.
+  has_test_values_ = simulates_kernels();
+  if (!has_test_values_) reset_gradients();
 }
 
 Replayer::~Replayer() = default;

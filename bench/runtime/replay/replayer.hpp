@@ -291,7 +291,7 @@ class Replayer {
   Compression compression_;
   Ranges ranges_;
   std::function<void()> while_running_;
-  bool has_test_values_ = false;      // The buffers are as a verification left them.
+  bool has_test_values_ = false;      // The gradients are not yet those for timed steps.
   std::vector<std::size_t> offsets_;  // in elements, one longer than the tensors
   std::unique_ptr<Buffer> gradient_buffer_;
   std::unique_ptr<Buffer> fusion_buffer_;   // only with kCopy
