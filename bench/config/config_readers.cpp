@@ -35,6 +35,15 @@ std::string read_model(const Node& model, const std::filesystem::path& directory
 
 WorkloadConfig read_workload(const Node& node, const std::filesystem::path& directory,
                              const ConfigVocabulary& vocabulary) {
+  if (node.is_scalar()) {
+    WorkloadConfig named;
+    named.batch = 1;
+    named.model = read_model(node, directory, vocabulary.models);
+    const bool has_file = std::ranges::count(vocabulary.models, named.model) == 0;
+    if (const auto shapes = has_file ? shapes_file(named.model) : std::nullopt)
+      named.batch = shapes->batch;
+    return named;
+  }
   node.allow_keys({"model", "batch", "image_size", "sequence_length", "arithmetic", "lora",
                    "profile", "file", "comm_ratio"});
   WorkloadConfig workload;
@@ -82,7 +91,7 @@ template <typename Read>
 auto swept_values(const Node& entry, const char* key, const Read& read) {
   const auto read_value = [&](const Node& value) { return std::optional(read(value)); };
   using Values = std::vector<decltype(read_value(entry))>;
-  const auto node = entry.find(key);
+  const auto node = entry.is_map() ? entry.find(key) : std::nullopt;
   if (!node) return Values(1);
   constexpr std::size_t kMaxValues = 1000;
   if (!node->is_list()) return Values{read_value(*node)};

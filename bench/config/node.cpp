@@ -2,6 +2,7 @@
 #include "bench/config/node.hpp"
 
 #include "bench/config/document.hpp"
+#include "bench/config/other_names.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 
@@ -174,7 +175,11 @@ void Node::allow_keys(const std::vector<std::string>& keys) const {
   for (const auto& [name, value] : as_map()) {
     bool known = false;
     for (const std::string& key : keys) known = known || key == name.text();
-    if (!known) name.fail(unknown_name("key", name.text(), keys));
+    if (known) continue;
+    const std::string hint = key_hint(name.text(), keys);
+    name.fail(hint.empty() ? unknown_name("key", name.text(), keys)
+                           : fmt::format("unknown key '{}'{} Valid: {}", excerpt(name.text()), hint,
+                                         join(keys)));
   }
 }
 

@@ -5,10 +5,13 @@
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/config/grad_dtype.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/nvtx_levels.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
+
+#include <algorithm>
 
 namespace mergewise {
 namespace {
@@ -77,8 +80,13 @@ std::vector<RunConfig::Nccl> read_nccl_sweep(const Node& node, const std::option
 }
 
 RunConfig::Iterations read_iterations(const Node& node) {
-  node.allow_keys(keys_inside("iterations"));
   RunConfig::Iterations iterations;
+  if (node.is_scalar()) {
+    iterations.max = small_integer(node, 1, kMaxIterations);
+    iterations.block = std::min(iterations.block, iterations.max);
+    return iterations;
+  }
+  node.allow_keys(keys_inside("iterations"));
   const auto block = node.find("block");
   const auto max = node.find("max");
   if (block) iterations.block = small_integer(*block, 1, kMaxIterations);
@@ -103,6 +111,7 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   if (auto node = root.find("device")) {
     config.device =
         as_id(node->text()) == "gpu" ? "cuda" : one_of(*node, "device", vocabulary.devices);
+    if (is_gpu(config.device)) config.collective = "nccl";
   }
   if (auto node = root.find("collective")) {
     config.collective = one_of(*node, "collective", vocabulary.collectives);
@@ -211,6 +220,10 @@ RunConfig::Compute detail::read_compute(const Node& node, const std::filesystem:
 }
 
 RunConfig::Link detail::read_link(const Node& node, const RatioRule& rule) {
+  if (node.is_scalar()) {
+    node.fail(fmt::format("'{}' is not valid here, expected a map such as {{a_us: 50, gbps: 10}}",
+                          excerpt(node.text())));
+  }
   node.allow_keys(keys_inside("link"));
   RunConfig::Link link{
       node.at("a_us").as_number(0, RunConfig::Link::kMostUs),

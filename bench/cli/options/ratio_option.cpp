@@ -49,8 +49,8 @@ void use_ratios_in_config(std::vector<WorkloadConfig>& workloads, const std::vec
                           const Node& root) {
   const Node entries = root.at("workloads");
   for (std::size_t i = 0; i < workloads.size() && !ratios.empty(); ++i) {
-    if (!entries.as_list()[detail::entry_of_workload(entries, i)].find("batch"))
-      detail::use_batch_of_ratio(workloads[i]);
+    const Node& entry = entries.as_list()[detail::entry_of_workload(entries, i)];
+    if (!entry.is_map() || !entry.find("batch")) detail::use_batch_of_ratio(workloads[i]);
   }
   use_ratios(workloads, ratios);
 }

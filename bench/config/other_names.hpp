@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gives hints for the flags and config keys that users of other benchmarks and launchers would
+// guess.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace mergewise {
+
+/// Returns the end of a message about an unknown flag, such as ", did you mean '--ranks'?" or
+/// ": the warm-up is automatic", or "". `flags` are those that the command still takes. No name has
+/// its leading dashes.
+[[nodiscard]] std::string flag_hint(std::string_view typed, std::span<const std::string> flags);
+
+/// Does the same for an unknown key beside the valid `keys`, but only by its meaning.
+[[nodiscard]] std::string key_hint(std::string_view typed, std::span<const std::string> keys);
+
+}  // namespace mergewise
