@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the `advice` of a result. The binary decides it and words it, and the page changes neither."""
+"""Reads the `advice` of a result. The binary decides it and words it, and the page only withholds its code
+if the times behind it are distrusted."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mergewise_report.document import Node
 from mergewise_report.spans import Span, spans_from, with_gathers
@@ -21,6 +22,7 @@ class Candidate:
     needed_bytes: float | None
     available_bytes: float | None
     lower_bound: bool  # It is true if needed_bytes leaves out the activations.
+    doubts: tuple[str, ...] = ()  # They are the flags for which its time is distrusted.
 
 
 @dataclass(frozen=True)
@@ -69,6 +71,7 @@ class Advice:
     settings: tuple[SettingAdvice, ...] = ()
 
 
+NO_CODE = "There is no code, because these times cannot be trusted."
 MISSING = "This result was written without advice."
 
 
@@ -87,7 +90,7 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
         return None if index.is_null() else candidates[index.index(len(candidates), "candidates")]
 
     table = node.get("fsdp_settings")
-    return SettingAdvice(
+    advice = SettingAdvice(
         title=node["title"].text(),
         cases=tuple(case.index(cases, "cases") for case in node["cases"].items()),
         assumptions=node["assumptions"].text(),
@@ -106,6 +109,14 @@ def _setting(node: Node, cases: int) -> SettingAdvice:
         fsdp_settings=() if table.is_null() else tuple(map(_texts, [table["header"], *table["rows"].items()])),
         fsdp_warnings=() if table.is_null() else _texts(table["warnings"]),
     )
+    is_distrusted = any(candidate and candidate.doubts for candidate in (advice.advised, advice.baseline))
+    return _without_code(advice) if is_distrusted else advice
+
+
+def _without_code(advice: SettingAdvice) -> SettingAdvice:
+    """The notes and the rows' lists of caps are code too."""
+    rows = tuple(Row(row.candidate and replace(row.candidate, caps=()), row.cells) for row in advice.rows)
+    return replace(advice, action=NO_CODE if advice.code else advice.action, code="", notes=(), rows=rows)
 
 
 def _candidate(node: Node, cases: int) -> Candidate:
@@ -124,6 +135,7 @@ def _candidate(node: Node, cases: int) -> Candidate:
         needed_bytes=memory["needed_bytes"].number() if known else None,
         available_bytes=memory["available_bytes"].number() if known else None,
         lower_bound=known and memory.get("lower_bound").flag(),
+        doubts=_texts(node.get("doubts")),
     )
 
 

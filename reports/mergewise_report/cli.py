@@ -20,6 +20,7 @@ from mergewise_report.results import Result
 
 _FORMS = {"csv": "write cases.csv and samples.csv, and the tables of scores and launches", "svg": "write SVG figures", "pdf": "write PDF figures"}
 _EXIT_CODES = "Exit codes: 0 success, 2 bad input or usage, or no place to write."
+_BESIDE_THE_RESULT = "\0"  # No path has this character.
 _HTML_EXAMPLES = [
     ("Write the page of a result", "mergewise report html out/demo/result.json -o report.html"),
     ("Show two results on one page", "mergewise report html old.json new.json -o both.html"),
@@ -44,10 +45,11 @@ def main(arguments=None):
     parser = Parser(
         prog="mergewise-report",
         description="Creates reports from Mergewise result files. `mergewise report` and `mergewise-report` are the "
-        "same. With `--format table`, `json`, `csv` or `markdown`, it prints one result as `run` does. It also runs "
+        "same. With `--format summary`, `json`, `csv` or `markdown`, it prints one result as `run` does, and with "
+        "`--format table` as `run --verbose` does. It also runs "
         "compare, ab, history and import nccl-tests, as `mergewise` does.",
         examples=[("Write report.html next to a result", "mergewise report out/demo/result.json"),
-                  ("Print its tables again", "mergewise report out/demo --format table"), _EXPORT_EXAMPLES[0]],
+                  ("Print all its tables", "mergewise report out/demo --format table"), _EXPORT_EXAMPLES[0]],
         epilog=_EXIT_CODES,
     )
     parser.add_argument("-V", "--version", action="version", version=f"mergewise-report {__version__}",
@@ -77,10 +79,11 @@ def main(arguments=None):
                 {"--help", "-h"} & set(arguments)):
             return _printed_by_binary(arguments)
         if is_short:
-            result = Path(launches.file_of(arguments[0]))
-            arguments = ["html", f"--output={_page_for(result)}", str(result), *arguments[1:]]
+            arguments = ["html", f"--output={_BESIDE_THE_RESULT}", *arguments]
         options = parser.parse(arguments)
         options.results, options.measured = (list(map(launches.file_of, paths)) for paths in (options.results, options.measured))
+        if options.output == _BESIDE_THE_RESULT:
+            options.output = str(_page_for([Path(path) for path in options.results]))
         code = _export(options) if options.command == "export" else _html(options)
         if is_short:
             print(f"Report: {options.output}")
@@ -102,8 +105,11 @@ def _names_a_result(word: str, commands: Container[str]) -> bool:
     return word not in commands and not word.startswith("-") and (word.endswith(".json") or os.path.exists(word))
 
 
-def _page_for(result: Path) -> Path:
-    """Returns the path at which the binary writes the page of this result."""
+def _page_for(results: list[Path]) -> Path:
+    """Returns the path at which the binary writes the page of a result. A page of several must not replace that one."""
+    result = results[0]
+    if len(results) > 1:
+        return result.with_name("joint-report.html")
     kind, dash, time = result.stem.partition("-")
     return result.with_name(f"report{dash}{time}.html" if kind in ("result", "launches") else f"{result.stem}.report.html")
 

@@ -72,7 +72,11 @@ def _details(result: Result, headline: Headline) -> list[str]:
         said.append(
             f"A step with {_name(first)} takes {duration(row.step_ns, 4)} instead of {duration(base.step_ns, 4)}."
         )
-    if result.verdict.has_several_jobs and not first.is_default and (phrase := strategy_descriptions.phrase(first, result)):
+    if (
+        result.verdict.has_several_jobs
+        and not first.is_default
+        and (phrase := strategy_descriptions.phrase(first, result))
+    ):
         said.append(f"{_name(first)}: {phrase}.")
     if _is_unsure(result, headline):
         said.append("Some of these times are unsure.")
