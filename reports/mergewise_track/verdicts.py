@@ -199,6 +199,11 @@ class Comparison:
         """The sentences of the headline."""
         words = ("No regression", "Regression") if self.threshold is not None else ("No difference", "Difference")
         first = words[code] if (code := self.exit_code) < 2 else "Inconclusive" if self.decided else "Nothing decided"
+        if {(row.base is None, row.new is None) for row in self.rows} - {(True, True)} == {
+            (True, False),
+            (False, True),
+        }:
+            first = "No case in common, so nothing was compared"
         counts = ", ".join(
             f"{count} {'differ' if verdict == 'differs' and count > 1 else verdict}"
             for verdict, count in self.counts.items()
