@@ -35,11 +35,11 @@ def bundle(tmp_path_factory):
     return made.rename(tmp_path_factory.mktemp("elsewhere") / "moved")
 
 
-def run_alone(bundle, *arguments, **environment):
+def run_alone(bundle, *arguments, program="mergewise", **environment):
     """In a namespace where the checkout is an empty folder, where that may be made; else as it is."""
     hidden = ["unshare", "--mount", "bash", "-c", 'mount -t tmpfs none "$0" && exec "$@"', SOURCE]
     can_hide = subprocess.run([*hidden, "true"], capture_output=True).returncode == 0
-    return subprocess.run([*(hidden if can_hide else []), bundle / "bin/mergewise", *arguments], cwd=bundle,
+    return subprocess.run([*(hidden if can_hide else []), bundle / "bin" / program, *arguments], cwd=bundle,
                           capture_output=True, text=True, env={"PATH": os.environ["PATH"], **environment})
 
 
@@ -55,6 +55,8 @@ def test_the_program_lists_plans_and_runs_without_the_checkout(bundle, tmp_path)
         done = run_alone(bundle, *arguments)
         assert done.returncode == 0, done.stderr
     assert (tmp_path / "out/result.json").exists()
+    done = run_alone(bundle, tmp_path / "small.yaml", "--benchmark_min_time=0.01", program="mergewise_steps")
+    assert done.returncode == 0 and "step/resnet18/single/" in done.stdout, done.stderr
 
 
 def test_libraries_lie_in_the_bundle_or_belong_to_the_system(bundle):

@@ -10,7 +10,7 @@ import pytest
 SOURCE = Path(__file__).resolve().parents[2]
 
 
-def configure(directory, files, cuda="OFF", **variables):
+def configure(directory, files, cuda="OFF", options=(), **variables):
     """Returns CMake's messages and Ninja's rules. The files and the variables' paths are in the directory `module`."""
     for name, text in files.items():
         (directory / "module" / name).parent.mkdir(parents=True, exist_ok=True)
@@ -26,6 +26,7 @@ def configure(directory, files, cuda="OFF", **variables):
             f"-DMERGEWISE_CUDA={cuda}",
             "-DMERGEWISE_TESTS=OFF",
             "-DMERGEWISE_BENCHMARKS=OFF",
+            *options,
         ],
         capture_output=True,
         text=True,
@@ -57,6 +58,13 @@ def test_a_module_is_used_unless_it_is_too_old(tmp_path, variables):
     said, rules = configure(tmp_path, module("0.8.0", "0.3.26", "2.11"), **variables)
     used = "YAML_OF_THE_MODULE", "module/include/openblas", "module/lib64/libhwloc.so"
     assert [word for word in used if word not in rules] == [], said
+
+
+@pytest.mark.parametrize("is_missing", [False, True])
+def test_only_the_program_for_google_benchmark_needs_that_library(tmp_path, is_missing):
+    said, rules = configure(tmp_path, {}, options=[f"-DCMAKE_DISABLE_FIND_PACKAGE_benchmark={is_missing}"])
+    assert "build bin/mergewise:" in rules, said
+    assert ("build bin/mergewise_steps:" in rules) != is_missing
 
 
 def test_nccl_home_overrides_the_nccl_of_the_system(tmp_path):

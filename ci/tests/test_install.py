@@ -56,6 +56,10 @@ def test_a_consumer_plans_as_the_program_does(prefix: Path, consumer: Path) -> N
     assert float(iteration) == plan["iteration_ns"]
 
 
+def test_the_program_for_google_benchmark_finds_the_installed_configs(prefix: Path) -> None:
+    assert "step/resnet50/mg_wfbp/" in output_of(prefix / "bin/mergewise_steps", "papers", "--benchmark_list_tests")
+
+
 def test_the_manual_shows_the_consumers_code_and_output(consumer: Path) -> None:
     section = (SOURCE / "docs/install.md").read_text().partition("## The C++ library")[2]
     blocks = dict(re.findall(r"(?s)```(\w+)\n(.*?)```", section))
