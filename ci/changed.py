@@ -78,6 +78,7 @@ RULES: dict[str, list[str]] = {
     "bench/recommend/*": ADVISING,
     "bench/measure/calibration/*": [*MEASURING, "tsan"],
     "bench/verdict/*": [*ANALYSIS, *MEASURING, *PAGES],
+    "bench/screen/*": [*ANALYSIS, *MEASURING],
     "bench/result/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/measure/*": [*MEASURING, *PAGES, *PACKAGES],
     "bench/runtime/backend/*": [*MEASURING, *PACKAGES],

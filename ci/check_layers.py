@@ -12,7 +12,7 @@ from pathlib import Path
 COLLECTIVE, BACKEND, REPLAY, NVTX = (f"bench/runtime/{name}" for name in ("collective", "backend", "replay", "nvtx"))
 NET, CONTROL, LAUNCH = (f"bench/distributed/{name}" for name in ("net", "control", "launch"))
 SESSION, CALIBRATION, CLUSTER_CHECK = (f"bench/measure/{name}" for name in ("session", "calibration", "cluster_check"))
-DEVICE, RESULT, VERDICT = "bench/device", "bench/result", "bench/verdict"
+DEVICE, RESULT, VERDICT, SCREEN = "bench/device", "bench/result", "bench/verdict", "bench/screen"
 TRACE_READER, TRACE_STEPS = "bench/traces/reader", "bench/traces/steps"
 PLAN_EXPORT, DIAGNOSE, SETTINGS = "bench/plan_export", "bench/diagnose", "bench/settings"
 TIMING, TERMINAL, RUN = "bench/runtime/timing", "bench/measure/terminal", "bench/measure/run"
@@ -46,18 +46,19 @@ ALLOWED = {
     RESULT: ["bench/core", "bench/config", "bench/stats", "bench/cost", "bench/plan"],
     "bench/loaders": [*PLANNING, "workloads/models"],
     VERDICT: [*PLANNING, "bench/stats", "bench/loaders", RESULT],
+    SCREEN: ["bench/core", RESULT, VERDICT],
     SETTINGS: [*PLANNING, "bench/stats", "bench/loaders", RESULT, VERDICT],
     DIAGNOSE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, SETTINGS],
     "bench/describe": [*PLANNING, "bench/loaders"],
     "bench/papers": [*PLANNING, "bench/loaders"],
     PLAN_EXPORT: [*PLANNING, "bench/loaders"],
-    ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, VERDICT, SETTINGS],
+    ADVICE: [*PLANNING, "bench/stats", "bench/loaders", RESULT, VERDICT, SCREEN, SETTINGS],
     SHARDING: [*PLANNING, "bench/stats", RESULT, SETTINGS, ADVICE],
     SIMULATOR: [
         *PLANNING, "workloads/models", "bench/stats", "bench/loaders", RESULT, VERDICT, SETTINGS, DIAGNOSE, ADVICE, SHARDING,
         PLAN_EXPORT,
     ],
-    f"{SIMULATOR}/terminal": ["bench/core", RESULT, VERDICT, ADVICE, SIMULATOR],
+    f"{SIMULATOR}/terminal": ["bench/core", RESULT, VERDICT, SCREEN, ADVICE, SIMULATOR],
     "bench/recommend": [
         *PLANNING, "bench/stats", "bench/loaders", RESULT, SETTINGS, ADVICE, VERDICT, f"{RUN}/plan_cases.hpp",
     ],
@@ -73,14 +74,14 @@ ALLOWED = {
         "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, BACKEND,
         CLUSTER_CHECK, TIMING, "bench/config/json_member.hpp",
     ],
-    TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, CLUSTER_CHECK],
+    TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, SCREEN, CLUSTER_CHECK],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, VERDICT, TERMINAL, RUN,
-        "bench/measure/ratio",
+        SCREEN, "bench/measure/ratio",
     ],
     RUN: [
         *PLANNING, *REPLAYING, "bench/stats", NVTX, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, DIAGNOSE,
-        VERDICT, TIMING, TERMINAL, "bench/measure/ratio",
+        VERDICT, SCREEN, TIMING, TERMINAL, "bench/measure/ratio",
     ],
     "bench/measure/dry_run": [*PLANNING, "bench/loaders", RESULT, TIMING, RUN],
     "bench/measure/ratio": [*PLANNING, "bench/loaders", RESULT],
@@ -91,6 +92,7 @@ ALLOWED = {
     "bench/cli/help": "*",
     "bench/cli/options": "*",
     "bench/cli/plan": "*",
+    "bench/cli/run": "*",
     "bench/cli": "*",
     "bench/micro": "*",
     "bench/experiments": "*",

@@ -72,7 +72,8 @@ def output_of(*arguments: str) -> str:
 
 def subcommands(help_text: str) -> dict[str, str]:
     """The summary of each command that a help text lists."""
-    sections = "".join(re.findall(r"(?m)^Commands.*:\n((?:.+\n)+)", help_text))
+    heading = r"(?!Options)\S.*" if "\nUsage: mergewise COMMAND" in help_text else "Commands.*"
+    sections = "".join(re.findall(rf"(?m)^{heading}:\n((?:.+\n)+)", help_text))
     entries = re.findall(r"(?m)^  (\S+)  +(.+(?:\n {3}.+)*)", sections)
     return {name: " ".join(summary.split()) for name, summary in entries}
 

@@ -16,13 +16,12 @@ workloads:
   - {profile: profiles/demo.json}
 
 # Each case takes about 6 s, and wfbp twice as long.
-strategies: [ddp, wfbp, single, tuned, mg_wfbp, optimal, priority, deferred_gather,
+strategies: [ddp, wfbp, single, tuned, mg_wfbp, optimal, deferred_gather,
              {megatron: {distributed_optimizer: true, bucket_size: tuned}}]
-compressors: [none, topk, int8]
+compressors: [none, topk]
 # OMGS-SGD and MergeComp were made for compressed gradients. Their baseline is wfbp, which compresses each tensor alone.
 strategies_by_compressor:
   topk: [ddp, wfbp, omgs, mergecomp]
-  int8: [ddp]
 # tuned and MergeComp try their candidate plans in the performance model. The chosen plan is measured.
 search: model
 ranks: [2]

@@ -15,8 +15,9 @@ mergewise_library(cli
     help/help.cpp
     help/help_commands.cpp
     help/option_info.cpp
+    help/usage_errors.cpp
     import_command.cpp
-    launches.cpp
+    run/launches.cpp
     options/link_option.cpp
     list_command.cpp
     plan/measured_case.cpp
@@ -35,11 +36,11 @@ mergewise_library(cli
     options/report_option.cpp
     report_command.cpp
     reproduce_command.cpp
-    run_advisor.cpp
-    run_arguments.cpp
-    run_command.cpp
-    run_options.cpp
-    run_source.cpp
+    run/run_advisor.cpp
+    run/run_arguments.cpp
+    run/run_command.cpp
+    run/run_options.cpp
+    run/run_source.cpp
     selftest_command.cpp
     simulate_command.cpp
     options/strategy_flags.cpp

@@ -4,6 +4,7 @@
 #include "bench/cli/help/completion.hpp"
 #include "bench/cli/help/help.hpp"
 #include "bench/cli/help/help_commands.hpp"
+#include "bench/cli/help/usage_errors.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/standard_output.hpp"
@@ -26,10 +27,9 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kDescription =
-    "Mergewise benchmarks gradient bucketing (tensor fusion) and compression for data-parallel "
-    "training. It "
-    "replays a model's layers, all-reduces the gradients with each strategy, and compares each "
-    "with the optimal contiguous buckets under its performance model";
+    "Mergewise benchmarks how well gradient merging overlaps communication with compute. It "
+    "replays the layers of ResNet, Inception, DenseNet, BERT or your own model, and measures the "
+    "step time and the overlap of each merge strategy";
 
 // A file's name can hold control characters, which the terminal must show and not obey.
 std::string without_escapes(std::string_view message) {
@@ -209,6 +209,11 @@ void add_case_format_option(CLI::App& command, std::string& format) {
       ->check(CLI::IsMember({"table", "json", "csv", "markdown"}))
       ->capture_default_str();
   add_json_flag(command, format);
+}
+
+void add_verbose_flag(CLI::App& command, bool& verbose) {
+  command.add_flag("-v,--verbose", verbose,
+                   "Also print the predictions, the bounds, the table of each job and all advice");
 }
 
 void add_framework_option(CLI::App& command, std::optional<Framework>& framework) {

@@ -51,6 +51,8 @@ void add_format_option(CLI::App& command, std::string& format);
 void add_case_format_option(CLI::App& command, std::string& format);
 /// Adds `--json` to a command that has its own `--format`.
 void add_json_flag(CLI::App& command, std::string& format);
+/// Adds `--verbose`, which asks for the long form of a table.
+void add_verbose_flag(CLI::App& command, bool& verbose);
 /// Adds `--framework`, which leaves `framework` empty unless it is given.
 void add_framework_option(CLI::App& command, std::optional<Framework>& framework);
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `mergewise rank DIRECTORY` pools launches that were started one by one, as under a launcher.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/launches.hpp"
 #include "bench/cli/options/report_option.hpp"
+#include "bench/cli/run/launches.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -22,6 +22,7 @@ void add_rank_command(CLI::App& app, Action& action) {
       ->required();
   add_report_option(*command, output->report);
   add_case_format_option(*command, output->format);
+  add_verbose_flag(*command, output->verbose);
   command->callback([&action, directory, output] {
     action = [directory, output] {
       rank_launches(*directory, *output);

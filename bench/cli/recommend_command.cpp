@@ -9,7 +9,7 @@
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/plan/plan_document.hpp"
-#include "bench/cli/run_advisor.hpp"
+#include "bench/cli/run/run_advisor.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
@@ -17,9 +17,8 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/unit_notes.hpp"
+#include "bench/measure/session/result_text.hpp"
 #include "bench/measure/session/run_session.hpp"
-#include "bench/measure/terminal/device_line.hpp"
-#include "bench/measure/terminal/placement_summary.hpp"
 #include "bench/plan/deferral.hpp"
 #include "bench/plan_export/export_ddp.hpp"
 #include "bench/recommend/best_cases.hpp"
@@ -30,7 +29,6 @@
 #include "bench/simulator/advice/advice_files.hpp"
 #include "bench/simulator/advice/advice_text.hpp"
 #include "bench/strategies/registry.hpp"
-#include "bench/verdict/run_text.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -56,6 +54,7 @@ struct RecommendArguments {
   std::string format = "table";
   std::optional<Framework> framework;
   bool report = true;
+  bool verbose = false;
 };
 
 RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds timeout_ns) {
@@ -66,7 +65,7 @@ RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds 
   }
   RunConfig config = measuring_config(arguments.model, {workload_of(arguments.model).value()},
                                       arguments.device, arguments.link);
-  config.name = "recommend";
+  config.name = kRecommendationName;
   config.source = "command line";
   for (const std::string& id : strategy_ids()) {
     // No call gives DDP the plan of `priority`, and `defer_updates` takes no compressor.
@@ -125,6 +124,25 @@ void add_to_result(const Result& result, const nlohmann::json& advice,
              document.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
 }
 
+std::string table_output(const Result& result, const Recommendation& found,
+                         const RecommendationFiles& files, const ResultWriter& writer,
+                         bool verbose) {
+  Screen screen = recommendation_screen(result);
+  screen.paths.files = plan_line(found, files) + writer.files_text();
+  if (why_untimed(found.flags)) {
+    screen.advice = {.sentence = "none, and no plan. Start one rank for each real GPU."};
+  } else if (!verbose) {
+    screen.advice = screen_advice(*result.advice);
+  }
+  if (verbose) {
+    const std::string advice = advice_text(with_plan_paths(*result.advice, files.result)) +
+                               fit_to_terminal(plan_uses_text(found, files));
+    return screen_text(screen, result_details(result, advice, ""));
+  }
+  if (writer.saved()) screen.paths.long_form = report_argument(files.result);
+  return screen_text(screen);
+}
+
 ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
                   const SessionOptions& options) {
   const Result result = writer.snapshot();
@@ -148,19 +166,14 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     }
     if (timed && writer.saved()) add_to_result(result, advice, files);
   } catch (const BackendError&) {
-    fmt::print(options.format == "json" ? stderr : stdout, "{}\n{}\n{}", device_line(result),
-               run_tables(result.cases, result.verdict), run_summary(result.cases, result.verdict));
+    fmt::print(options.format == "json" ? stderr : stdout, "{}",
+               screen_text(recommendation_screen(result)));
     throw;
   }
   if (options.format == "json") {
     fmt::print(standard_output(), "{}\n", advice.dump(2));
   } else {
-    const std::string text =
-        fmt::format("{}\n{}{}\n{}{}\n", device_line(result),
-                    run_tables(result.cases, result.verdict), placement_summary(result.cases),
-                    run_summary(result.cases, result.verdict), recommendation_text(found, files));
-    fmt::print("{}{}{}", fit_to_terminal(text),
-               advice_text(with_plan_paths(*result.advice, files.result)), writer.files_text());
+    fmt::print("{}", table_output(result, found, files, writer, options.verbose));
   }
   return exit_code_of(result.cases);
 }
@@ -196,8 +209,10 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   SessionOptions options;
   options.out = arguments.out;
   options.format = arguments.format;
+  options.verbose = arguments.verbose;
   options.local_launch = become_rank();
-  options.advisor = run_advisor({.framework = arguments.framework, .one_compressor = true});
+  options.advisor =
+      run_advisor({.framework = arguments.framework, .one_compressor = true}, JobOwner::kUser);
   options.choose = std::bind_front(keep_best, kShortlist);
   options.conclude = [&](const ResultWriter& writer) { return conclude(writer, config, options); };
   if (arguments.report) options.afterwards = write_report_page;
@@ -235,12 +250,11 @@ void add_recommend_command(CLI::App& app, Action& action) {
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
+  add_verbose_flag(*command, arguments->verbose);
   add_rank_options(*command, arguments->rank,
                    fmt::format("Start this many local ranks (default: {})", kDefaultRanks));
   command->footer(
-      "Prints the time that the recommended plan saves compared with DDP.\n"
-      "The verdict is \"merge as X\", \"do not merge\" or \"it makes no difference\".\n"
-      "It comes with the margin and its 95 % confidence interval. All three verdicts exit with 0.");
+      "Prints the measured plans and the code for the advised one. Every verdict exits with 0.");
   command->callback(
       [&action, arguments] { action = [arguments] { return recommend_here(*arguments); }; });
 }

@@ -2,8 +2,10 @@
 // `mergewise report RESULT --format FORMAT` prints a finished result as its command did. Python has
 // the other uses of `report`.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/launches.hpp"
+#include "bench/cli/run/launches.hpp"
+#include "bench/cli/run/run_advisor.hpp"
 #include "bench/measure/session/result_text.hpp"
+#include "bench/recommend/recommendation.hpp"
 #include "bench/result/result_reader.hpp"
 #include "bench/simulator/advice/advice_text.hpp"
 #include "bench/simulator/stored_result.hpp"
@@ -18,6 +20,8 @@
 
 namespace mergewise {
 namespace {
+
+constexpr const char* kSummary = "summary";
 
 // Of a directory with both files, this takes the newer one, as the page does.
 std::filesystem::path file_to_print(const std::filesystem::path& path) {
@@ -35,10 +39,22 @@ std::filesystem::path file_to_print(const std::filesystem::path& path) {
   return path / "result.json";
 }
 
+std::string measured_text(const Result& result, bool is_summary) {
+  const bool is_recommendation = result.name == kRecommendationName;
+  Screen screen = is_recommendation ? recommendation_screen(result) : result_screen(result);
+  if (!is_summary) {
+    return screen_text(
+        screen, result_details(result, advice_text(*result.advice, AdviceLength::kBrief), ""));
+  }
+  screen.advice = asked_advice(result, false, owner_of_stored(result.name));
+  return screen_text(screen);
+}
+
 ExitCode print_result(const std::filesystem::path& path, const std::string& format) {
   const std::filesystem::path file = file_to_print(path);
   if (file.filename().string().starts_with("launches")) {
-    print_launches(file, format);
+    print_launches(file,
+                   {.format = format == kSummary ? "table" : format, .verbose = format == "table"});
     return ExitCode::kOk;
   }
   const Result result = finished_result(file);
@@ -49,9 +65,9 @@ ExitCode print_result(const std::filesystem::path& path, const std::string& form
   } else if (is_row_format(format)) {
     fmt::print("{}", case_rows(result.cases, result.verdict, format));
   } else if (result.simulated) {
-    fmt::print("{}", simulation_text(result, true));
+    fmt::print("{}", simulation_text(result, format != kSummary));
   } else {
-    fmt::print("{}", result_text(result, advice_text(*result.advice, AdviceLength::kBrief), ""));
+    fmt::print("{}", measured_text(result, format == kSummary));
   }
   return ExitCode::kOk;
 }
@@ -64,7 +80,9 @@ void add_report_command(CLI::App& app, Action& action) {
   const auto format = std::make_shared<std::string>("table");
   command->add_option("RESULT", *path, "A result.json, its directory, or a directory of launches")
       ->required();
-  add_case_format_option(*command, *format);
+  command->add_option("--format", *format)
+      ->check(CLI::IsMember({kSummary, "table", "json", "csv", "markdown"}));
+  add_json_flag(*command, *format);
   command->callback([&action, path, format] {
     action = [path, format] { return print_result(*path, *format); };
   });

@@ -13,6 +13,7 @@
 #include "bench/diagnose/case_diagnosis.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/unit_notes.hpp"
+#include "bench/measure/session/result_text.hpp"
 #include "bench/plan_export/framework_rules.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/result_directory.hpp"
@@ -132,10 +133,13 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     fmt::print("{}", case_rows(result.cases, result.verdict, arguments.format));
   } else {
     *result.advice = with_plan_paths(std::move(*result.advice), directory.file("result"));
-    fmt::print("{}{}", simulation_text(result, prints_tables(arguments, config)), advice_files);
-    if (!directory.older().empty()) fmt::print("Older:  {}\n", directory.older().string());
-    if (directory.saved())
-      fmt::print("Result: {} (simulated)\n", directory.file("result").string());
+    ScreenPaths paths{.files = advice_files};
+    if (!directory.older().empty()) paths.files += "Older:  " + directory.older().string() + "\n";
+    if (directory.saved()) {
+      paths.long_form = report_argument(directory.file("result"));
+      paths.files += "Result: " + directory.file("result").string() + " (simulated)\n";
+    }
+    fmt::print("{}", simulation_text(result, prints_tables(arguments, config), paths));
   }
   if (!failure.empty()) throw BackendError(failure);
   if (all_jobs_skipped(result.cases)) {
@@ -170,7 +174,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
                         "Compressors to use, with any options that the config gives them, and to "
                         "limit the advice to (a "
                         "list, or repeated)");
-  command->add_flag("--all", arguments->all,
+  command->add_flag("-v,--verbose,--all", arguments->all,
                     "Print the advice and every job's table of strategies");
   add_bucket_caps_option(*command, arguments->caps,
                          "Predict DDP with each of these caps in MiB, as in 1,5,25, and with your "

@@ -3,7 +3,7 @@
 // flags of `mergewise run` that describe a job, and the library's own.
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/device_option.hpp"
-#include "bench/cli/run_options.hpp"
+#include "bench/cli/run/run_options.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/version.hpp"

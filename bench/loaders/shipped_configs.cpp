@@ -45,7 +45,8 @@ FoundConfig find_config(const std::string& name) {
     if (!shipped) return {here, {}};
     return {here, {fmt::format("./{} is taken, not the built-in config '{}'", here, id)}};
   }
-  if (shipped) return {configs_directory() / (id + ".yaml"), {}};
+  if (shipped)
+    return {.file = configs_directory() / (id + ".yaml"), .notes = {}, .is_shipped = true};
   if (std::filesystem::exists(name, ignored))
     return {name, {}};  // Its reader says that it is a directory.
   if (std::ranges::count(model_ids(), spelled_as(name, model_ids())) > 0)

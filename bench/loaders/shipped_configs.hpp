@@ -22,6 +22,7 @@ struct ShippedConfig {
 struct FoundConfig {
   std::filesystem::path file;
   std::vector<std::string> notes;  ///< a note if a local file shadows a built-in config
+  bool is_shipped = false;
 };
 
 /// A name with a slash is a path. Any other name means NAME or NAME.yaml in the working directory,

@@ -16,6 +16,9 @@
 
 namespace mergewise {
 
+/// The `name` of a recommendation's result.
+inline constexpr const char* kRecommendationName = "recommend";
+
 enum class Verdict { kMerge, kDoNotMerge, kNoDifference, kUnknown };
 [[nodiscard]] const char* name_of(Verdict verdict);  ///< "merge", "do_not_merge", ...
 
@@ -79,9 +82,12 @@ struct RecommendationFiles {
   std::filesystem::path result;
 };
 
-/// Formats the verdict, the runner-up, the prediction error, the caveats and the next steps.
-[[nodiscard]] std::string recommendation_text(const Recommendation& recommendation,
-                                              const RecommendationFiles& files);
+/// Returns the line that names the plan's file and its strategy, or "" if there is no plan.
+[[nodiscard]] std::string plan_line(const Recommendation& recommendation,
+                                    const RecommendationFiles& files);
+/// Returns lines on how a training loads that plan, or "".
+[[nodiscard]] std::string plan_uses_text(const Recommendation& recommendation,
+                                         const RecommendationFiles& files);
 /// Returns the recommendation as JSON with the schema mergewise/recommendation/1.
 [[nodiscard]] nlohmann::json recommendation_json(const Recommendation& recommendation,
                                                  const RecommendationFiles& files);

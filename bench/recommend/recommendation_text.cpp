@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats a recommendation as text and as JSON.
 #include "bench/core/size_list.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/recommend/recommendation.hpp"
 #include "bench/result/json_values.hpp"
+#include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/simulator/advice/training_code.hpp"
 
@@ -13,7 +15,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 
 namespace mergewise {
 namespace {
@@ -82,16 +83,6 @@ std::string verdict_text(const Recommendation& found) {
   return "no verdict: too little was measured to compare merging with sending every tensor alone";
 }
 
-std::string runner_up_text(const Recommendation& found) {
-  if (!found.runner_up_slower) return "";
-  const Difference& slower = *found.runner_up_slower;
-  return fmt::format("Runner-up: {} ({}), {} slower: {}.\n", found.measured[1].strategy,
-                     bucket_count_text(found.measured[1]),
-                     difference_text(slower, found.measured[0]),
-                     slower.matters() ? "the difference is significant"
-                                      : "the difference is below 1 % or within the noise");
-}
-
 std::optional<double> prediction_error(const CaseRecord& record) {
   if (!record.predicted_ns || !record.summary) return std::nullopt;
   return *record.predicted_ns / record.summary->median - 1;
@@ -103,75 +94,6 @@ double largest_error(const Recommendation& found) {
     largest = std::max(largest, std::abs(prediction_error(record).value_or(0)));
   }
   return largest;
-}
-
-std::string predictions_text(const Recommendation& found) {
-  if (found.measured.empty()) return "";
-  const CaseRecord& best = found.measured[0];
-  const auto error = prediction_error(best);
-  if (!error) return "";
-  return fmt::format(
-      "Predictions: {} for {} ({:+.1f} %); off by at most {} over the {} plans that were "
-      "measured.\n",
-      human_time(*best.predicted_ns), best.strategy, *error * 100,
-      percent_text(largest_error(found)), found.measured.size());
-}
-
-std::string meaning_of(const std::string& flag) {
-  static const std::map<std::string, std::string> kMeanings{
-      {"oversubscribed",
-       "more threads ran than there are CPU cores, so ranks waited for each other"},
-      {"link_emulated", "collectives were throttled to an emulated link"},
-      {"few_samples", "a plan was measured over fewer than 10 iterations: raise --budget"},
-      {"drift", "a plan's iteration time rose or fell while it was measured"},
-      {"machine_bound", "this machine, not the emulated link, determined the iteration time"},
-      {"host_bound", "a plan's GPU waited for the host to launch its work: use a larger batch"},
-      {"one_host", "all ranks ran on this host, so nothing went over a network"}};
-  return kMeanings.at(flag);
-}
-
-std::string caveats_text(const Recommendation& found) {
-  if (found.flags.empty()) return "";
-  std::string text =
-      "\nThis advice may not hold on your cluster. Run it there, with one process per rank:\n";
-  for (const std::string& flag : found.flags) {
-    text += fmt::format("- {} ({})\n", meaning_of(flag), flag);
-  }
-  return text;
-}
-
-std::string compression_text(const Recommendation& found) {
-  if (found.compressor == "none") return "";
-  return fmt::format("All plans compress with {}, also those of ddp and wfbp.\n", found.compressor);
-}
-
-std::string use_text(const Recommendation& found, const RecommendationFiles& files) {
-  const CaseRecord& advised = *found.advised;
-  std::string text = fmt::format(
-      "- {} has {}, those of {} ({})", files.plan.string(),
-      found.undecided ? "buckets that are not proven to be the best" : "the advised buckets",
-      advised.strategy, human_time(advised.summary->median));
-  if (!suits_training(found.measured[0].plan, found.compressor != "none")) {
-    text += fmt::format(": {} does more than all-reduce buckets when they are ready",
-                        found.measured[0].strategy);
-  }
-  if (found.compressor != "none") return text + "\n";
-  return text + fmt::format(
-                    "\n- any PyTorch: give it to load_plan() of mergewise_torch (docs/pytorch.md)\n"
-                    "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
-                    shell_word(files.profile), advised.strategy);
-}
-
-std::string next_text(const Recommendation& found, const RecommendationFiles& files) {
-  std::string text = "\nNext:\n";
-  if (found.missed || !found.advised || found.verdict == Verdict::kUnknown) {
-    text += "- see above what was not measured, and try again with more time: a larger --budget\n";
-    if (!found.advised) return text;
-    return text +
-           fmt::format("- until then {} has the plan of {}, which is not proven to be the best\n",
-                       files.plan.string(), found.advised->strategy);
-  }
-  return text + use_text(found, files);
 }
 
 nlohmann::json difference_json(const std::optional<Difference>& difference) {
@@ -205,19 +127,23 @@ nlohmann::json plan_json(const CaseRecord& record) {
 
 }  // namespace
 
-std::string recommendation_text(const Recommendation& recommendation,
-                                const RecommendationFiles& files) {
-  if (const auto untimed = why_untimed(recommendation.flags)) {
-    return fmt::format("No verdict and no plan: {}. Start one rank for each real GPU.\n", *untimed);
-  }
-  std::string text = compression_text(recommendation) +
-                     "Against wfbp: " + verdict_text(recommendation) + ".\n" +
-                     runner_up_text(recommendation) + predictions_text(recommendation);
-  for (const CaseRecord& record : recommendation.failed) {
-    text += fmt::format("Not measured: {}: {}: {}\n", record.strategy, name_of(record.status),
-                        record.reason);
-  }
-  return text + caveats_text(recommendation) + next_text(recommendation, files);
+std::string plan_line(const Recommendation& recommendation, const RecommendationFiles& files) {
+  if (!recommendation.advised) return "";
+  const bool is_unproven = recommendation.undecided || recommendation.missed ||
+                           recommendation.verdict == Verdict::kUnknown ||
+                           !distrust_causes(*recommendation.advised).empty();
+  return fit_to_terminal(fmt::format("Plan:   {} (the buckets of {}{})\n", files.plan.string(),
+                                     recommendation.advised->strategy,
+                                     is_unproven ? ", not proven to be the best" : ""));
+}
+
+std::string plan_uses_text(const Recommendation& recommendation, const RecommendationFiles& files) {
+  if (!recommendation.advised || recommendation.compressor != "none") return "";
+  return fmt::format(
+      "To train with the plan:\n"
+      "- any PyTorch: give it to load_plan() of mergewise_torch (docs/pytorch.md)\n"
+      "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
+      shell_word(files.profile), recommendation.advised->strategy);
 }
 
 nlohmann::json recommendation_json(const Recommendation& recommendation,

@@ -126,7 +126,6 @@ std::string hidden_text(const CaseRow& row) {
 }
 
 std::string hidden_text(std::optional<double> hidden, std::optional<double> compute_slowdown) {
-  constexpr double kNotableSlowdown = 0.02;
   if (!hidden) return "-";
   const double slowdown = compute_slowdown.value_or(0);
   return percent_text(*hidden, 0) +

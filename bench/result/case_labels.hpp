@@ -55,7 +55,8 @@ namespace mergewise {
 /// Both return the cell of a table, which is "-" if the value is unknown.
 [[nodiscard]] std::string buckets_text(const CaseRow& row);
 [[nodiscard]] std::string hidden_text(const CaseRow& row);
-/// Slower compute hides more, so a slowdown of over 2 % stands beside the share.
+/// Slower compute hides more, so a larger slowdown than this stands beside the share.
+inline constexpr double kNotableSlowdown = 0.02;
 [[nodiscard]] std::string hidden_text(std::optional<double> hidden,
                                       std::optional<double> compute_slowdown);
 /// Returns a ratio or a factor with about three digits.

@@ -39,6 +39,10 @@ CompressionRecord compression_from(const json& object) {
   record.dense_bytes = object.at("dense_bytes");
   record.simulated = object.value("simulated", false);
   record.planned_bytes = object.at("planned_bytes");
+  if (object.contains("planned_compress_ns")) {
+    record.planned_compress_ns = number_or_nan(object, "planned_compress_ns");
+    record.planned_decompress_ns = number_or_nan(object, "planned_decompress_ns");
+  }
   record.copies =
       number_or_nan(object, "planned_sent_bytes") / number_or_nan(object, "planned_bytes");
   record.dense_copies =

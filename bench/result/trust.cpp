@@ -133,8 +133,8 @@ nlohmann::json trust_json(std::span<const CaseRecord> cases, const StrategyVerdi
   return trust;
 }
 
-std::string distrust_text(std::span<const CaseRecord> cases) {
-  return warning_on("these times", timed_cases(cases));
+std::string distrust_text(std::span<const CaseRecord> cases, const std::string& times) {
+  return warning_on(times, timed_cases(cases));
 }
 
 std::string distrust_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {

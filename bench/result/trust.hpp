@@ -21,7 +21,9 @@ namespace mergewise {
 
 /// Returns a sentence that names the causes of distrust and a fix, or "" if there is no cause.
 /// Oversubscribed cores alone are no cause: if they distort the times, another flag shows it.
-[[nodiscard]] std::string distrust_text(std::span<const CaseRecord> cases);
+/// `times` names them in the sentence.
+[[nodiscard]] std::string distrust_text(std::span<const CaseRecord> cases,
+                                        const std::string& times = "these times");
 /// Does the same for all cases of a verdict, and names the distrusted ones if there are others.
 [[nodiscard]] std::string distrust_text(std::span<const CaseRecord> cases,
                                         const StrategyVerdict& verdict);

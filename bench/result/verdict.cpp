@@ -184,6 +184,12 @@ const JobRanking& StrategyVerdict::ranking_of(std::size_t index) const {
   return rankings.at(static_cast<std::size_t>(ranking - rankings.begin()));
 }
 
+const Scores* StrategyVerdict::overall_scores(const std::string& compressor) const {
+  const auto found = std::ranges::find_if(
+      scores, [&](const Scores& own) { return own.compressor == compressor && !own.comm_ratio; });
+  return found == scores.end() ? nullptr : &*found;
+}
+
 std::optional<StepChange> StrategyVerdict::shown_change(const RankedCase& row) const {
   return jobs == 1 && row.job_change ? row.job_change : row.change;
 }

@@ -159,6 +159,8 @@ struct StrategyVerdict {
 
   /// Returns the ranking that has this case.
   [[nodiscard]] const JobRanking& ranking_of(std::size_t index) const;
+  /// Returns the scores of this compressor over all jobs, or null.
+  [[nodiscard]] const Scores* overall_scores(const std::string& compressor) const;
   /// Returns the change that an output shows, so that all its percentages have one baseline. That
   /// is the job's baseline in a result of one job, and else that of each compressor.
   [[nodiscard]] std::optional<StepChange> shown_change(const RankedCase& row) const;

@@ -19,6 +19,10 @@
 namespace mergewise {
 namespace {
 
+std::string line_unless_empty(const std::string& sentence) {
+  return sentence.empty() ? "" : wrapped_line(sentence);
+}
+
 bool is_wasteful(const CaseRecord& record) {
   return std::count(record.flags.begin(), record.flags.end(), "sends_more") > 0;
 }
@@ -95,16 +99,16 @@ std::string topology_text(SimulatedCases cases) {
       flat == 0 ? "" : fmt::format(" In {} it is flat, among all ranks.", counted(flat, "case"))));
 }
 
-std::string scaled_costs_text(SimulatedCases cases) {
+std::string scaled_costs_sentence(SimulatedCases cases) {
   const auto count = std::count_if(cases.begin(), cases.end(), has_scaled_costs);
   if (count == 0) return "";
-  return wrapped_line(
-      fmt::format("In {} the costs are scaled: a size, rank count or collective was not measured, "
-                  "so it is a formula scaled to the nearest measurement.",
-                  counted(count, "case")));
+  return fmt::format(
+      "In {} the costs are scaled: a size, rank count or collective was not measured, "
+      "so it is a formula scaled to the nearest measurement.",
+      counted(count, "case"));
 }
 
-std::string modeled_costs_text(SimulatedCases cases) {
+std::string modeled_costs_sentence(SimulatedCases cases) {
   std::set<std::string> compressors;
   std::set<std::string> accelerators;
   for (const CaseRecord& record : cases) {
@@ -113,9 +117,17 @@ std::string modeled_costs_text(SimulatedCases cases) {
     accelerators.insert(record.compression_modelled_on);
   }
   if (compressors.empty()) return "";
-  return wrapped_line(fmt::format(
+  return fmt::format(
       "The costs of {} are modeled, not measured: our kernels' launches and bytes on {}.",
-      fmt::join(compressors, ", "), fmt::join(accelerators, ", ")));
+      fmt::join(compressors, ", "), fmt::join(accelerators, ", "));
+}
+
+std::string scaled_costs_text(SimulatedCases cases) {
+  return line_unless_empty(scaled_costs_sentence(cases));
+}
+
+std::string modeled_costs_text(SimulatedCases cases) {
+  return line_unless_empty(modeled_costs_sentence(cases));
 }
 
 std::string remarks_text(SimulatedCases cases) {

@@ -13,6 +13,9 @@ namespace mergewise {
 /// Returns the last cell of a case in a table.
 [[nodiscard]] std::string case_remarks(const CaseRecord& record, const CaseRow& row);
 
+[[nodiscard]] std::string modeled_costs_sentence(SimulatedCases cases);
+[[nodiscard]] std::string scaled_costs_sentence(SimulatedCases cases);
+
 /// These return wrapped lines. The last has the other three, and the wasteful and skipped cases.
 [[nodiscard]] std::string modeled_costs_text(SimulatedCases cases);
 [[nodiscard]] std::string topology_text(SimulatedCases cases);

@@ -185,6 +185,9 @@ Result finished_result(const std::filesystem::path& file) {
     }
     *result.environment = document.at("environment");
     result.complete = document.at("complete");
+    // Only which profiles were calibrated matters to the terminal.
+    for (const nlohmann::json& stored : document.value("calibrations", nlohmann::json::array()))
+      result.calibrations.emplace_back().profile = stored.value("profile", "");
     result.verdict = decide_verdict(StepEvidence(result.cases, result.simulated));
     add_advice(document, result, std::nullopt);
     *result.advice = std::move(document["advice"]);

@@ -28,9 +28,9 @@ std::string compute_context(const RunSettings& settings) {
                      compute.simulated_compressors ? " and compressors" : "");
 }
 
-std::string link_context(const RunSettings& settings, const ControlPlane& control) {
+std::string link_context(const RunSettings& settings, std::size_t hosts) {
   const auto& link = settings.config.link;
-  if (!link) return control.single_host() ? "real, within one host" : "real, between hosts";
+  if (!link) return hosts == 1 ? "real, within one host" : "real, between hosts";
   return fmt::format("emulated, {} us, {} Gbit/s{}", link->a_us, link->gbps,
                      link->ranks > 0 ? ", for " + counted(link->ranks, "rank") : "");
 }
@@ -45,7 +45,7 @@ std::map<std::string, std::string> machine_context(Testbed& testbed) {
       {"mergewise_version", MERGEWISE_VERSION},
       {"mergewise_device", device_context(settings, environment)},
       {"mergewise_compute", compute_context(settings)},
-      {"mergewise_link", link_context(settings, testbed.control)},
+      {"mergewise_link", link_context(settings, layout.size())},
       {"mergewise_hosts", fmt::format("{} with {} ranks", counted(std::ssize(layout), "host"),
                                       fmt::join(layout, " + "))},
       {"mergewise_host_names", hosts_text(testbed.control.chosen_hosts())},

@@ -43,8 +43,7 @@ class StepReplay {
     BenchmarkSettings settings;
     const BenchmarkCase asked;
     Lockstep ranks;
-    BenchmarkResult result{
-        .cases = {BenchmarkCaseResult()}, .compute_alone_ns = {}, .order = {}};
+    BenchmarkResult result{.cases = {BenchmarkCaseResult()}, .compute_alone_ns = {}, .order = {}};
     TimedCase timed;
   };
 

@@ -2,7 +2,6 @@
 #include "bench/verdict/cluster_text.hpp"
 
 #include "bench/core/quantity.hpp"
-#include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/memory_flags.hpp"
@@ -17,15 +16,6 @@ namespace mergewise {
 namespace {
 
 using ClusterEntries = std::vector<ClusterEntry>;
-
-std::string cluster_title(const CaseRecord& record) {
-  std::string text = fmt::format("Predicted ranking on {}", counted(record.ranks, "rank"));
-  if (!record.accelerator.empty()) text += " of " + record.accelerator;
-  text += ", " + record.cluster;
-  if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
-  if (record.compressor != "none") text += ", with " + record.compressor;
-  return text + requested_ratio_text(record.ratio_fit);
-}
 
 std::string why_unusable(const CaseRecord& record) {
   if (lacks_its_gather(record)) return "its time leaves out the all-gather of the parameters";
@@ -59,6 +49,12 @@ class ClusterConclusion {
     std::vector<std::string> all{lead(), weights(), for_ddp(), hook()};
     std::erase(all, "");
     return all;
+  }
+
+  [[nodiscard]] std::string leaders() const {
+    if (ranking_.entries.empty()) return sentences().front();
+    const std::string within_ddp = for_ddp();
+    return lead() + (within_ddp.empty() ? "" : " " + within_ddp);
   }
 
  private:
@@ -153,64 +149,26 @@ class ClusterConclusion {
   const ClusterRanking& ranking_;
 };
 
-std::string cluster_jobs_table(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
-  std::vector<std::vector<std::string>> rows;
-  for (const std::size_t index : ranking.baselines) {
-    const CaseRecord& job = cases[index];
-    rows.push_back({job.workload, std::to_string(job.batch),
-                    job.comm_ratio ? ratio_text(*job.comm_ratio) : "-",
-                    human_time(job.predicted_ns.value())});
-  }
-  return format_table({"model", "batch", "ratio", "step of DDP's default"}, rows);
-}
-
-std::string cluster_scores_table(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
-                                 const StrategyVerdict& verdict) {
-  std::vector<std::vector<std::string>> rows;
-  for (const ClusterEntry& entry : ranking.entries) {
-    const auto cell = [&](double change) {
-      return entry.place && entry.cases == ranking.baselines ? "baseline" : change_text(change);
-    };
-    const std::size_t first = entry.cases.front();
-    std::string remark = needs_remark(entry.needs, cases[first], verdict.rows[first]);
-    if (entry.kind == ClusterEntry::Kind::kLossy) remark = "lossy";
-    if (entry.kind == ClusterEntry::Kind::kNeedsMixedPrecision) remark = "needs mixed precision";
-    rows.push_back({entry.label, entry.place ? std::to_string(*entry.place) : "-",
-                    cell(entry.score.with_slowdown), cell(entry.score.without_slowdown), remark});
-  }
-  return format_table({"strategy", "place", "with slowdown", "without", "remarks"}, rows, 1,
-                      LastColumn::kRemarks);
-}
-
 }  // namespace
+
+std::string cluster_name(const CaseRecord& record) {
+  std::string text = counted(record.ranks, "rank");
+  if (!record.accelerator.empty()) text += " of " + record.accelerator;
+  text += ", " + record.cluster;
+  if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
+  if (record.compressor != "none") text += ", with " + record.compressor;
+  return text + requested_ratio_text(record.ratio_fit);
+}
+
+std::string leaders_text(const ClusterRanking& ranking) {
+  return ClusterConclusion(ranking).leaders();
+}
 
 void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict) {
-  ranking.title = cluster_title(cases[ranking.first_case]);
+  ranking.title = "Predicted ranking on " + cluster_name(cases[ranking.first_case]);
   ranking.conclusion = ClusterConclusion(ranking).sentences();
   ranking.notes = left_out_notes(ranking, cases, verdict.rows);
-}
-
-std::string cluster_tables(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  if (verdict.clusters.empty()) return "";
-  const bool of_compressed = !counted_compressor(cases.front().ratio_fit).empty();
-  std::string text = wrapped_line(fmt::format(
-      "Simulated, nothing was run. The ratio is the time to send all {} gradients at once, divided "
-      "by the backward pass. "
-      "A score is the change of the step against DDP's default, as a geometric mean over the "
-      "models. "
-      "It is given with and without the assumed slowdown of compute by overlapped communication.",
-      of_compressed ? "compressed" : "uncompressed"));
-  for (const ClusterRanking& ranking : verdict.clusters) {
-    text += "\n" + wrapped_line(ranking.title);
-    if (!ranking.entries.empty())
-      text +=
-          cluster_jobs_table(ranking, cases) + "\n" + cluster_scores_table(ranking, cases, verdict);
-    for (const std::string& note : ranking.notes) text += wrapped_line(note);
-    text += "\n";
-    for (const std::string& sentence : ranking.conclusion) text += wrapped_line(sentence);
-  }
-  return text + "\n";
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Puts the predicted ranking on a cluster into sentences, and lays it out for the terminal.
+// Puts the predicted ranking on a cluster into sentences.
 #pragma once
 
 #include "bench/result/result.hpp"
@@ -13,8 +13,10 @@ namespace mergewise {
 void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict);
 
-/// Returns the jobs, the scores and the conclusion of each cluster, or "" if there is none.
-[[nodiscard]] std::string cluster_tables(std::span<const CaseRecord> cases,
-                                         const StrategyVerdict& verdict);
+/// Names the ranks, GPU, network, compressor and ratio of the ranking that has this case.
+[[nodiscard]] std::string cluster_name(const CaseRecord& record);
+
+/// Returns the conclusion's sentences on the leaders, and on the fastest that DDP can follow.
+[[nodiscard]] std::string leaders_text(const ClusterRanking& ranking);
 
 }  // namespace mergewise

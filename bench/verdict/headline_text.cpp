@@ -24,6 +24,17 @@ std::string cause_phrase(const GainCause& cause) {
          (cause.kind == GainCause::Kind::kCommunication ? "communication" : "cost to compute");
 }
 
+// Returns where a gain comes from, or "" if no cause saves time.
+std::string causes_sentence(const std::vector<GainCause>& causes) {
+  std::vector<std::string> gains;
+  std::vector<std::string> losses;
+  for (const GainCause& cause : causes)
+    (cause.saved_ns > 0 ? gains : losses).push_back(cause_phrase(cause));
+  if (gains.empty()) return "";
+  return fmt::format("The gain comes from {}{}.", join_with_and(gains),
+                     losses.empty() ? "" : ", despite " + join_with_and(losses));
+}
+
 class HeadlineWriter {
  public:
   HeadlineWriter(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
@@ -84,18 +95,22 @@ class HeadlineWriter {
 
   [[nodiscard]] std::string undecided() const {
     const auto& change = headline_.change;
-    const bool is_capped = std::ranges::any_of(cases_, [](const CaseRecord& record) {
-      return record.stopped == "max" && record.summary &&
-             record.summary->count < kMinSamplesForInterval;
-    });
+    const auto stopped_short = [&](std::string_view reason) {
+      return std::ranges::any_of(cases_, [&](const CaseRecord& record) {
+        return record.stopped == reason && record.summary &&
+               record.summary->count < kMinSamplesForInterval;
+      });
+    };
+    const char* remedy = "let the run finish";
+    if (stopped_short("budget")) remedy = "raise --budget";
+    if (stopped_short("max") || stopped_short("target")) remedy = "raise --samples";
     return fmt::format(
         "the winner is undecided: {} has the lowest median{}{}, but every case needs at least {} "
-        "samples, so raise {}.",
+        "samples, so {}.",
         name(first_),
         headline_.rule == Headline::Rule::kJobsLed ? " on " + job_name(cases_, verdict_, first_)
                                                    : scope(),
-        change ? ", at " + against_baseline(*change) : "", kMinSamplesForInterval,
-        is_capped ? "--samples" : "--budget");
+        change ? ", at " + against_baseline(*change) : "", kMinSamplesForInterval, remedy);
   }
 
   [[nodiscard]] std::string leaders() const {
@@ -188,17 +203,6 @@ class HeadlineWriter {
 
 std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
   return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
-}
-
-std::string causes_sentence(const std::vector<GainCause>& causes, const std::string& strategy) {
-  std::vector<std::string> gains;
-  std::vector<std::string> losses;
-  for (const GainCause& cause : causes)
-    (cause.saved_ns > 0 ? gains : losses).push_back(cause_phrase(cause));
-  if (gains.empty()) return "";
-  return fmt::format("The gain{} comes from {}{}.", strategy.empty() ? "" : " of " + strategy,
-                     join_with_and(gains),
-                     losses.empty() ? "" : ", despite " + join_with_and(losses));
 }
 
 std::string compressor_phrase(const std::string& compressor) {

@@ -14,10 +14,6 @@ namespace mergewise {
 /// Returns a time in ms without its unit, with the decimals that suit times as long as `scale`.
 [[nodiscard]] std::string step_in_ms(Nanoseconds time, Nanoseconds scale);
 
-/// Returns where a gain comes from, or "" if no cause saves time. It names `strategy` if given.
-[[nodiscard]] std::string causes_sentence(const std::vector<GainCause>& causes,
-                                          const std::string& strategy = "");
-
 /// Returns "Without compression", or a phrase such as "With topk".
 [[nodiscard]] std::string compressor_phrase(const std::string& compressor);
 

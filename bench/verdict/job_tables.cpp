@@ -19,13 +19,6 @@ namespace {
 
 std::string milliseconds(Nanoseconds time) { return fixed(time / 1e6, 1); }
 
-// Returns the bytes that a rank sends in the ring, relative to those without compression. Returns 0
-// if it sends nothing.
-double relative_sent_bytes(const CompressionRecord& record) {
-  const double dense = record.dense_copies * static_cast<double>(record.dense_bytes);
-  return dense > 0 ? record.sent_bytes(static_cast<double>(record.planned_bytes)) / dense : 0;
-}
-
 // Adds the remarks that only GPU runs have.
 void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
   if (const auto reasons = record.clocks.throttled_by(); !reasons.empty()) {
@@ -64,8 +57,7 @@ std::vector<std::string> remarks_of(const TableLine& line) {
   std::vector<std::string> remarks = line.row.flags;
   std::ranges::move(plan_remarks(record, line.row), std::back_inserter(remarks));
   add_remarks(remarks, record);
-  if (const double sent = record.compression ? relative_sent_bytes(*record.compression) : 0;
-      sent > 1) {
+  if (const double sent = relative_sent_bytes(record); sent > 1) {
     remarks.push_back(fmt::format("sends more than none: {:.2f} times the bytes", sent));
   }
   if (line.row.status != CaseStatus::kOk) remarks.push_back(status_remark(line.row));
@@ -164,16 +156,6 @@ std::string time_table(const JobTable& table, std::vector<std::string> said) {
          (own.empty() ? "" : "All of these cases: " + join(own) + "\n");
 }
 
-std::string eager_note(const CaseRecord& record) {
-  if (!record.compute || std::ranges::count(record.flags, kFasterThanEagerFlag) == 0) return "";
-  return fmt::format(
-      "Note: the compute takes {}, but about {} under eager PyTorch on this GPU, by the modeled "
-      "layer times. The replay "
-      "launches from C++ and has no optimizer, so a training may hide more communication and gain "
-      "less.\n",
-      human_time(record.compute_alone_ns.value_or(0)), human_time(record.compute->eager_ns));
-}
-
 std::string host_note(std::span<const CaseRecord> job) {
   const auto bound = std::ranges::find_if(job, [](const CaseRecord& record) {
     return std::ranges::count(record.flags, kHostBoundFlag) > 0;
@@ -181,13 +163,12 @@ std::string host_note(std::span<const CaseRecord> job) {
   if (bound == job.end() || !bound->enqueue_ns || why_untimed(bound->flags)) return "";
   return fmt::format(
       "Note: in the cases marked {}, the GPU waited for its host, which needs {} to enqueue a step "
-      "of {}. "
-      "Use a larger batch or `graphs: true`, and give each rank two CPUs.\n",
+      "of {}.\n",
       kHostBoundFlag, human_time(*bound->enqueue_ns), bound->strategy);
 }
 
 std::string compute_notes(const CaseRecord& record) {
-  return (record.compute ? compute_text(*record.compute) + "\n" : "") + eager_note(record);
+  return record.compute ? compute_text(*record.compute) + "\n" : "";
 }
 
 std::string verification_table(std::span<const TableLine> lines) {
@@ -261,6 +242,13 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
 
 }  // namespace
 
+double relative_sent_bytes(const CaseRecord& record) {
+  if (!record.compression) return 0;
+  const CompressionRecord& sent = *record.compression;
+  const double dense = sent.dense_copies * static_cast<double>(sent.dense_bytes);
+  return dense > 0 ? sent.sent_bytes(static_cast<double>(sent.planned_bytes)) / dense : 0;
+}
+
 std::string change_cell(const StrategyVerdict& verdict, std::size_t index) {
   const JobRanking& ranking = verdict.ranking_of(index);
   const RankedCase* const row = ranking.row_of(index);
@@ -295,8 +283,6 @@ std::string job_tables(std::span<const CaseRecord> cases, const StrategyVerdict&
     tables.push_back(job_text(cases, verdict, rankings.subspan(begin, end - begin), common));
   }
   std::string text = join(tables, "\n") + host_note(cases);
-  if (std::ranges::any_of(cases, sends_nothing, &CaseRecord::flags))
-    text += fmt::format("Note: {}.\n", kOneRankText);
   if (!common.empty()) text += "All cases: " + join(common) + "\n";
   if (std::ranges::any_of(cases, is_timed)) text += plan_notes(cases, verdict.rows);
   return text;

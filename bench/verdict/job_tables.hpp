@@ -15,6 +15,10 @@ namespace mergewise {
 [[nodiscard]] std::string job_tables(std::span<const CaseRecord> cases,
                                      const StrategyVerdict& verdict);
 
+/// Returns the bytes that a rank sends in the ring, relative to those without compression. Returns
+/// 0 if the case has no compressor or sends nothing.
+[[nodiscard]] double relative_sent_bytes(const CaseRecord& record);
+
 /// Returns the cell of a case in the column "vs DDP".
 [[nodiscard]] std::string change_cell(const StrategyVerdict& verdict, std::size_t index);
 

@@ -3,12 +3,10 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
-#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/verdict/decide.hpp"
-#include "bench/verdict/run_text.hpp"
 #include "bench/verdict/stored_launch.hpp"
 
 #include <fmt/format.h>
@@ -166,8 +164,7 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
                              const std::vector<std::filesystem::path>& results,
                              bool check_bandwidth) {
   std::vector<std::string> notes;
-  const std::vector<StoredLaunch> launches =
-      usable_launches(directory, results, check_bandwidth, notes);
+  std::vector<StoredLaunch> launches = usable_launches(directory, results, check_bandwidth, notes);
   nlohmann::json names = nlohmann::json::array();
   nlohmann::json run_ids = nlohmann::json::array();
   for (const StoredLaunch& launch : launches) {
@@ -184,8 +181,9 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   notes.insert(notes.end(),
                {unranked_cases_note(launches, verdict), fitted_note(launches, verdict)});
   std::erase(notes, "");
-  PooledLaunches pooled{{}, pooled_summary(cases, verdict), launches.front().cases, verdict, notes};
-  for (const std::string& note : notes) pooled.text += wrapped_line(note);
+  PooledLaunches pooled{
+      .document = {}, .first_result = launches.front().file, .verdict = verdict, .notes = notes};
+  for (StoredLaunch& launch : launches) pooled.cases.push_back(std::move(launch.cases));
   *pooled.document = {{"schema", kLaunchesSchema},
                       {"launches", launches.size()},
                       {"results", std::move(names)},

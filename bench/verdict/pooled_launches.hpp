@@ -13,9 +13,9 @@ namespace mergewise {
 inline constexpr const char* kLaunchesSchema = "mergewise/launches/1";
 
 struct PooledLaunches {
-  JsonMember document;              ///< the content of launches.json
-  std::string text;                 ///< for the terminal
-  std::vector<CaseRecord> cases{};  ///< the first launch's
+  JsonMember document;  ///< the content of launches.json
+  std::filesystem::path first_result{};
+  std::vector<std::vector<CaseRecord>> cases{};  ///< of each launch
   StrategyVerdict verdict{};
   std::vector<std::string> notes{};  ///< sentences on unfinished launches, failed cases and fits
 };

@@ -6,8 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/comparisons.hpp"
-#include "bench/result/trust.hpp"
-#include "bench/verdict/closing_list.hpp"
+#include "bench/verdict/headline_text.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/job_tables.hpp"
 #include "bench/verdict/summary_tables.hpp"
@@ -16,29 +15,11 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 
 namespace mergewise {
 namespace {
 
 std::string as_line(const std::string& sentence) { return sentence.empty() ? "" : sentence + "\n"; }
-
-std::string doubts_on_times(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  return as_line(distrust_text(cases, verdict)) +
-         as_line(low_power_text(cases, verdict.rows, compare_plans(cases)));
-}
-
-// Every case of a job has the findings on its hosts and links.
-std::string finding_warnings(std::span<const CaseRecord> cases) {
-  std::vector<std::string> warnings;
-  for (const CaseRecord& record : cases) {
-    for (const Finding& finding : record.findings) {
-      std::string warning = warning_lines({finding});
-      if (std::ranges::count(warnings, warning) == 0) warnings.push_back(std::move(warning));
-    }
-  }
-  return join(warnings, "");
-}
 
 std::string doubts_on_plans(std::span<const CaseRecord> cases, std::span<const CaseRow> rows) {
   std::int64_t count = 0;
@@ -129,65 +110,6 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
          (common.empty() ? "" : wrapped_line("All cases: " + join(common))) + "\n";
 }
 
-// Several pooled jobs have no tables of their own, whose titles would say this.
-std::string slowed_links_line(const StrategyVerdict& verdict) {
-  std::map<std::size_t, double> by_job;
-  for (const JobRanking& ranking : verdict.rankings) {
-    if (const auto factor = verdict.rows[ranking.cases.front()].link_slowed_by)
-      by_job[ranking.job] = *factor;
-  }
-  if (by_job.empty()) return "";
-  const auto [least, most] = std::ranges::minmax_element(
-      by_job, [](const auto& a, const auto& b) { return a.second < b.second; });
-  const std::string jobs = fmt::format("{} of {}", by_job.size(),
-                                       counted(static_cast<std::int64_t>(verdict.jobs), "job"));
-  if (least->second < 1)
-    return wrapped_line("To reach a ratio, " + jobs + " had a link whose rate follows the batch.");
-  return wrapped_line(
-      fmt::format("To reach a ratio, {} had the link slowed {}{} times.", jobs,
-                  least->second < most->second ? fixed(least->second, 2) + " to " : "",
-                  fixed(most->second, 2)));
-}
-
-// Returns each case once, as the launch with its fewest samples has it, and with the flags of all.
-std::vector<CaseRecord> most_doubtful(std::span<const std::span<const CaseRecord>> launches,
-                                      std::span<const CaseRow> rows) {
-  std::vector<CaseRecord> cases;
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    const auto samples = [i](std::span<const CaseRecord> launch) {
-      return is_timed(launch[i]) ? launch[i].summary.value().count : SIZE_MAX;
-    };
-    cases.push_back(std::ranges::min(launches, {}, samples)[i]);
-    cases.back().flags = rows[i].flags;
-  }
-  return cases;
-}
-
-// Explains those terms of the tables that a newcomer cannot guess.
-std::string terms_legend(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  if (verdict.headlines.empty()) return "";
-  std::string text;
-  const auto rated = std::ranges::find_if(
-      cases, [](const CaseRecord& record) { return record.comm_ratio.has_value(); });
-  if (rated != cases.end()) {
-    text += fmt::format(
-        "ratio: the time to send all {}gradients at once, divided by the time of the backward "
-        "pass.\n",
-        counted_compressor(rated->ratio_fit).empty() ? "uncompressed " : "compressed ");
-  }
-  if (std::ranges::any_of(verdict.rows, [](const CaseRow& row) { return row.hidden.has_value(); }))
-    text += "hidden: the share of the communication that overlaps with compute.\n";
-  if (verdict.launches == 1 && verdict.jobs == 1)
-    text += "cost of comm.: the step time minus the time of a step without communication.\n";
-  return as_line(fit_to_terminal(text));
-}
-
-std::string ending_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
-                        const std::string& warnings) {
-  return terms_legend(cases, verdict) +
-         as_line(closing_list(cases, verdict) + fit_to_terminal(warnings));
-}
-
 }  // namespace
 
 std::string run_tables(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
@@ -195,24 +117,22 @@ std::string run_tables(std::span<const CaseRecord> cases, const StrategyVerdict&
 }
 
 std::string run_summary(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  return (verdict.jobs == 1 ? "" : tables_of_several_jobs(cases, verdict)) +
-         ending_text(cases, verdict, finding_warnings(cases) + doubts_on_times(cases, verdict));
+  const std::string noise = low_power_text(cases, verdict.rows, compare_plans(cases));
+  const char* legend =
+      verdict.headlines.empty()
+          ? ""
+          : "cost of comm.: the step time minus the time of a step without communication.\n\n";
+  return (verdict.jobs == 1 ? legend : tables_of_several_jobs(cases, verdict)) +
+         as_line(headlines_text(cases, verdict) + fit_to_terminal(as_line(noise)));
 }
 
-std::string pooled_summary(std::span<const std::span<const CaseRecord>> launches,
-                           const StrategyVerdict& verdict) {
+std::string pooled_summary(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   if (verdict.headlines.empty()) return "";
-  const std::span<const CaseRecord> cases = launches.front();
-  std::vector<CaseRecord> all;
-  for (const auto launch : launches) all.insert(all.end(), launch.begin(), launch.end());
-  const std::string warnings =
-      finding_warnings(all) +
-      as_line(distrust_text(most_doubtful(launches, verdict.rows), verdict));
   return wrapped_line(fmt::format("{} launches together. The intervals are those between them.",
-                                  launches.size())) +
+                                  verdict.launches)) +
          (verdict.jobs == 1 ? pooled_job_table(cases, verdict)
-                            : tables_of_several_jobs(cases, verdict) + slowed_links_line(verdict)) +
-         ending_text(cases, verdict, warnings);
+                            : tables_of_several_jobs(cases, verdict)) +
+         as_line(headlines_text(cases, verdict));
 }
 
 }  // namespace mergewise

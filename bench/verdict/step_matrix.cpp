@@ -11,14 +11,6 @@
 namespace mergewise {
 namespace {
 
-bool has_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  std::set<std::string> models;
-  for (std::size_t i = 0; i < cases.size(); ++i) {
-    if (verdict.rows[i].hidden) models.insert(cases[i].workload);
-  }
-  return verdict.basis != VerdictBasis::kPredicted && models.size() > 1;
-}
-
 // Returns the column of each ranking, and names the columns. A ratio of compressed gradients makes
 // a job for each compressor, and those share a column.
 std::vector<std::size_t> add_columns(StepMatrix& matrix, std::span<const CaseRecord> cases,
@@ -36,6 +28,17 @@ std::vector<std::size_t> add_columns(StepMatrix& matrix, std::span<const CaseRec
   return columns;
 }
 
+// A compressor without a ranked case has no headline, and comes last.
+std::vector<std::string> compressors_in_order(const StrategyVerdict& verdict) {
+  std::vector<std::string> compressors;
+  for (const Headline& headline : verdict.headlines) compressors.push_back(headline.compressor);
+  for (const JobRanking& ranking : verdict.rankings) {
+    if (std::ranges::count(compressors, ranking.compressor) == 0)
+      compressors.push_back(ranking.compressor);
+  }
+  return compressors;
+}
+
 StepMatrix::Line& line_of(StepMatrix& matrix, const std::string& label,
                           const std::string& compressor) {
   const auto found = std::ranges::find_if(matrix.lines, [&](const StepMatrix::Line& line) {
@@ -49,15 +52,20 @@ StepMatrix::Line& line_of(StepMatrix& matrix, const std::string& label,
 
 }  // namespace
 
+bool opens_with_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::set<std::string> models;
+  for (std::size_t i = 0; i < cases.size(); ++i) {
+    if (verdict.rows[i].hidden) models.insert(cases[i].workload);
+  }
+  return verdict.basis != VerdictBasis::kPredicted && models.size() > 1;
+}
+
 StepMatrix step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   StepMatrix matrix;
-  if (!has_step_matrix(cases, verdict)) return matrix;
   const std::vector<std::size_t> columns = add_columns(matrix, cases, verdict);
-  for (const Headline& headline : verdict.headlines) {
-    const std::string& compressor = headline.compressor;
-    for (const Scores& scores : verdict.scores) {
-      if (scores.compressor != compressor || scores.comm_ratio) continue;
-      for (const ScoredStrategy& row : scores.rows) line_of(matrix, row.label, compressor);
+  for (const std::string& compressor : compressors_in_order(verdict)) {
+    if (const Scores* scores = verdict.overall_scores(compressor)) {
+      for (const ScoredStrategy& row : scores->rows) line_of(matrix, row.label, compressor);
     }
     for (std::size_t k = 0; k < verdict.rankings.size(); ++k) {
       if (verdict.rankings[k].compressor != compressor) continue;

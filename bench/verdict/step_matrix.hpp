@@ -23,7 +23,10 @@ struct StepMatrix {
   std::vector<Line> lines;           ///< by compressor, and then in the order of their scores
 };
 
-/// Returns no lines unless the cases were measured on several models, and have hidden shares.
+/// Returns whether the cases were measured on several models, and have hidden shares.
+[[nodiscard]] bool opens_with_step_matrix(std::span<const CaseRecord> cases,
+                                          const StrategyVerdict& verdict);
+
 [[nodiscard]] StepMatrix step_matrix(std::span<const CaseRecord> cases,
                                      const StrategyVerdict& verdict);
 

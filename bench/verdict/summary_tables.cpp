@@ -60,13 +60,6 @@ std::vector<JobHeading> job_headings(std::span<const CaseRecord> cases,
   return headings;
 }
 
-const Scores* overall_scores(const StrategyVerdict& verdict, const std::string& compressor) {
-  const auto found = std::ranges::find_if(verdict.scores, [&](const Scores& scores) {
-    return scores.compressor == compressor && !scores.comm_ratio;
-  });
-  return found == verdict.scores.end() ? nullptr : &*found;
-}
-
 // Strategies with a score come first, in the order of their scores.
 std::vector<std::string> sorted_labels(const Scores* scores,
                                        std::span<const JobRanking* const> rankings) {
@@ -148,34 +141,6 @@ std::string score_cell(const std::optional<StepChange>& change, bool with_interv
                      signed_percent(change->interval->low), signed_percent(change->interval->high));
 }
 
-std::string left_out_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
-                          const Scores& scores) {
-  std::vector<std::string> parts;
-  if (!scores.left_out_strategies.empty())
-    parts.push_back(join_with_and(scores.left_out_strategies) + ", with no time in any job");
-  if (const std::size_t count = scores.left_out_rankings.size(); count > 0) {
-    std::vector<std::string> jobs(count);
-    for (std::size_t k = 0; k < std::min(count, kMaxNamedJobs); ++k)
-      jobs[k] = job_name(cases, verdict, verdict.rankings[scores.left_out_rankings[k]].cases[0]);
-    parts.push_back(join_with_and(jobs, kMaxNamedJobs) + ", where a strategy has no usable time");
-  }
-  return parts.empty() ? "" : wrapped_line("The score leaves out " + join(parts, ", and ") + ".");
-}
-
-std::string missed_ratios_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
-                               const Scores& overall) {
-  std::vector<std::string> jobs;
-  for (const std::size_t k : overall.rankings) {
-    const std::size_t first = verdict.rankings[k].cases.front();
-    if (const auto ratio = verdict.rows[first].missed_ratio)
-      jobs.push_back(
-          fmt::format("{} (it has {})", job_name(cases, verdict, first), ratio_text(*ratio)));
-  }
-  if (jobs.empty()) return "";
-  return wrapped_line("The score of a ratio leaves out the jobs that miss it by over a tenth: " +
-                      join_with_and(jobs, kMaxNamedJobs) + ".");
-}
-
 // Returns the overall scores, and those of each `comm_ratio` that covers only some of the jobs.
 std::vector<const Scores*> shown_scores(const StrategyVerdict& verdict, const Scores& overall) {
   std::vector<const Scores*> shown{&overall};
@@ -204,6 +169,34 @@ std::string scores_heading(const Scores& scores) {
 
 }  // namespace
 
+std::string left_out_of_score_text(std::span<const CaseRecord> cases,
+                                   const StrategyVerdict& verdict, const Scores& scores) {
+  std::vector<std::string> parts;
+  if (!scores.left_out_strategies.empty())
+    parts.push_back(join_with_and(scores.left_out_strategies) + ", with no time in any job");
+  if (const std::size_t count = scores.left_out_rankings.size(); count > 0) {
+    std::vector<std::string> jobs(count);
+    for (std::size_t k = 0; k < std::min(count, kMaxNamedJobs); ++k)
+      jobs[k] = job_name(cases, verdict, verdict.rankings[scores.left_out_rankings[k]].cases[0]);
+    parts.push_back(join_with_and(jobs, kMaxNamedJobs) + ", where a strategy has no usable time");
+  }
+  return parts.empty() ? "" : "The score leaves out " + join(parts, ", and ") + ".";
+}
+
+std::string missed_ratios_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                               const Scores& overall) {
+  std::vector<std::string> jobs;
+  for (const std::size_t k : overall.rankings) {
+    const std::size_t first = verdict.rankings[k].cases.front();
+    if (const auto ratio = verdict.rows[first].missed_ratio)
+      jobs.push_back(
+          fmt::format("{} (it has {})", job_name(cases, verdict, first), ratio_text(*ratio)));
+  }
+  if (jobs.empty()) return "";
+  return "The score of a ratio leaves out the jobs that miss it by over a tenth: " +
+         join_with_and(jobs, kMaxNamedJobs) + ".";
+}
+
 std::string strategies_by_jobs(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                                const std::string& compressor) {
   std::vector<const JobRanking*> rankings;
@@ -212,7 +205,7 @@ std::string strategies_by_jobs(std::span<const CaseRecord> cases, const Strategy
   }
   if (rankings.empty()) return "";
   const std::vector<std::string> labels =
-      sorted_labels(overall_scores(verdict, compressor), rankings);
+      sorted_labels(verdict.overall_scores(compressor), rankings);
   const bool as_changes = labels.size() > 1 && std::ranges::all_of(rankings, [](const auto* job) {
                             return job->baseline.has_value();
                           });
@@ -241,7 +234,7 @@ std::string strategies_by_jobs(std::span<const CaseRecord> cases, const Strategy
 
 std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                          const std::string& compressor) {
-  const Scores* const overall = overall_scores(verdict, compressor);
+  const Scores* const overall = verdict.overall_scores(compressor);
   if (overall == nullptr || overall->rows.size() < 2) return "";
   const std::vector<const Scores*> shown = shown_scores(verdict, *overall);
   const bool predicted = verdict.basis == VerdictBasis::kPredicted;
@@ -280,13 +273,15 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
     std::erase(remarks, "");
     row.push_back(join(remarks));
   }
-  return wrapped_line(scores_heading(*overall)) +
-         format_table(header, rows, 1, LastColumn::kRemarks) +
-         left_out_text(cases, verdict, *overall) + missed_ratios_text(cases, verdict, *overall) +
-         (verdict.basis == VerdictBasis::kMeasured
-              ? wrapped_line("The intervals leave out the variation between launches, which "
-                             "--launches adds.")
-              : "");
+  std::string text =
+      wrapped_line(scores_heading(*overall)) + format_table(header, rows, 1, LastColumn::kRemarks);
+  // The screen of measured cases has these as warnings.
+  if (!predicted) return text;
+  for (const auto note_on : {left_out_of_score_text, missed_ratios_text}) {
+    if (const std::string note = note_on(cases, verdict, *overall); !note.empty())
+      text += wrapped_line(note);
+  }
+  return text;
 }
 
 }  // namespace mergewise

@@ -15,7 +15,14 @@ namespace mergewise {
                                              const StrategyVerdict& verdict,
                                              const std::string& compressor);
 
-/// Returns a title, a table of one compressor's scores, and what they leave out. Returns "" if
+/// Both return a sentence on what a compressor's scores over all jobs leave out, or "".
+[[nodiscard]] std::string left_out_of_score_text(std::span<const CaseRecord> cases,
+                                                 const StrategyVerdict& verdict,
+                                                 const Scores& scores);
+[[nodiscard]] std::string missed_ratios_text(std::span<const CaseRecord> cases,
+                                             const StrategyVerdict& verdict, const Scores& overall);
+
+/// Returns a title and a table of one compressor's scores. Returns "" if
 /// there are none, or if DDP's default is the only strategy.
 [[nodiscard]] std::string scores_table(std::span<const CaseRecord> cases,
                                        const StrategyVerdict& verdict,

@@ -80,10 +80,26 @@ std::string sweep_table(const SweptRecords& records, const std::string& label) {
       remarks += record->sweep + ": its time drifted\n";
     if (!record->not_used.empty()) remarks += record->sweep + ": " + record->not_used + "\n";
   }
-  return fmt::format(
-      "\nWhat overlap costs with {}, {}\n{}{}{}\n", label,
-      counted(first.plan.ends().size(), "bucket"), format_table(head, rows), remarks,
-      sends ? best_total(records) : "One GPU sends nothing, so no setting is named the best.");
+  return fmt::format("\nWhat overlap costs with {}, {}\n{}{}{}", label,
+                     counted(first.plan.ends().size(), "bucket"), format_table(head, rows), remarks,
+                     sends ? "" : "One GPU sends nothing, so no setting is named the best.\n");
+}
+
+// Returns the cases of the strategy of set[index], if that is the unchanged one of a sweep.
+CaseList sweep_of(std::span<const CaseRecord> set, std::size_t index) {
+  CaseList sweep;
+  for (std::size_t i = 0; i < set.size() && set[index].sweep == kUnswept; ++i) {
+    if (set[i].strategy == set[index].strategy && set[i].options == set[index].options)
+      sweep.push_back(i);
+  }
+  if (sweep.size() == 1) sweep.clear();
+  return sweep;
+}
+
+SweptRecords records_of(std::span<const CaseRecord> cases, const CaseList& sweep) {
+  SweptRecords records;
+  for (const std::size_t index : sweep) records.push_back(&cases[index]);
+  return records;
 }
 
 }  // namespace
@@ -91,16 +107,28 @@ std::string sweep_table(const SweptRecords& records, const std::string& label) {
 std::string sweep_tables(std::span<const CaseRecord> set, std::span<const CaseRow> rows) {
   std::string text;
   for (std::size_t i = 0; i < set.size(); ++i) {
-    const CaseRecord& unchanged = set[i];
-    if (unchanged.sweep != kUnswept) continue;
-    SweptRecords records;
-    for (const CaseRecord& record : set) {
-      if (record.strategy == unchanged.strategy && record.options == unchanged.options)
-        records.push_back(&record);
-    }
-    if (records.size() > 1) text += sweep_table(records, rows[i].label);
+    if (const CaseList sweep = sweep_of(set, i); !sweep.empty())
+      text += sweep_table(records_of(set, sweep), rows[i].label);
   }
   return text;
+}
+
+std::vector<CaseList> nccl_sweeps(std::span<const CaseRecord> cases,
+                                  const StrategyVerdict& verdict) {
+  std::vector<CaseList> sweeps;
+  for (const JobRanking& ranking : verdict.rankings) {
+    const std::size_t begin = ranking.cases.front();
+    for (std::size_t i = 0; i < ranking.cases.size(); ++i) {
+      CaseList sweep = sweep_of(cases.subspan(begin, ranking.cases.size()), i);
+      for (std::size_t& index : sweep) index += begin;
+      if (!sweep.empty()) sweeps.push_back(std::move(sweep));
+    }
+  }
+  return sweeps;
+}
+
+std::string best_setting_text(std::span<const CaseRecord> cases, const CaseList& sweep) {
+  return best_total(records_of(cases, sweep));
 }
 
 }  // namespace mergewise

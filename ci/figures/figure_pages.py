@@ -46,11 +46,7 @@ PREDICTED_PARTS = ("not ranked", "latencies")
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 # The tutorial leaves these lines out.
-OMITTED = re.compile(
-    r"^(Making the report page|Device:|Not for DDP|Hosts:|Trace:).*\n"
-    r"|^(  slowest tensors|Costs:).*\n(    .*\n)*",
-    re.MULTILINE,
-)
+OMITTED = re.compile(r"(?m)^(Making the report page|Device:|Trace:).*\n|^  slowest tensors.*\n(    .*\n)*")
 
 
 def write(out: Path, root: Path) -> None:

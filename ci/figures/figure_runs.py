@@ -153,7 +153,7 @@ def demo(existing: Path | None, record: Json) -> None:
         record["result"] = json.loads((results / "result.json").read_text())
         check_undisturbed(record["result"])
         for host in {host for case in record["result"]["cases"] for host in case["hosts"]}:
-            printed = re.sub(rf"(?<= on ){re.escape(host)}$", "localhost", printed, flags=re.MULTILINE)
+            printed = printed.replace(f"ranks on {host}.", "ranks on localhost.")
         record["outputs"] = {DEMO: printed}
 
 
@@ -161,7 +161,9 @@ def tutorial(record: Json) -> None:
     with _users_directory() as (directory, environment):
         commands = [step.command for step in tutorial_page.steps_of(PAGE.read_text()) if step.command != DEMO]
         record["outputs"] = {
-            command: re.sub(r"(?m)(?<=ranks on )\S+$", "localhost", tutorial_page.run(command, directory, environment))
+            command: re.sub(
+                r"(?<=ranks on )\S+(?=\. )", "localhost", tutorial_page.run(command, directory, environment)
+            )
             for command in commands
         }
 

@@ -109,7 +109,7 @@ def test_check_names_the_host_that_sends_slowly(on_three_hosts):
 def test_a_run_warns_of_it_and_records_links_and_arrivals(on_three_hosts, make_config, tmp_path):
     config = make_config(tensors=[(400, 0.5), (400, 0.2)], ranks=[3], strategies=["wfbp", "single"])
     code, printed = on_three_hosts("run", config, "--out", tmp_path / "out")
-    assert code == 0 and printed.count("\nWarning: n1 sends at 0.") == 1
+    assert code == 0 and printed.partition("\nWarnings:\n")[2].count("n1 sends at 0.") == 1
     result = result_of(tmp_path / "out")
     schema = json.loads((ROOT / "docs/schema/result.schema.json").read_text())
     schema["$defs"]["profile"] = json.loads((ROOT / "docs/schema/profile.schema.json").read_text())

@@ -57,7 +57,7 @@ def test_ddp_and_its_hook_have_the_steps_that_simulate_gives_without_a_config(pr
 @pytest.mark.parametrize(
     ("hardware", "strategies", "outcome", "said"),
     [
-        (SLOW, "fsdp", "winner", "16-bit weights need mixed precision"),
+        (SLOW, "fsdp", "winner", "16-bit weights, which need mixed precision"),
         (SLOW, "fsdp,megatron", "leading_group", "The leading group is"),
         (
             ("--gpu", "a100", "--gpus-per-node", 2, "--batch", 256),

@@ -52,7 +52,7 @@ def simulation(entries, **keys):
 
 @pytest.mark.sanitized
 def test_later_launches_and_a_repetition_keep_the_scaled_times(program, with_ratio):
-    done = program.run("run", with_ratio([0.5, 2, 1000], ranks=[2, 3]), "--launches", 2)
+    done = program.run("run", with_ratio([0.5, 2, 1000], ranks=[2, 3]), "--launches", 2, "-v")
     assert done.returncode == 0 and "ratio 0.50" in done.stdout and "allows at most" in done.stdout, done.stderr
     first, second = (result_of(Path("out/small", name)) for name in ("launch-1", "launch-2"))
     assert [case["status"] for case in first["cases"]] == ["ok", "ok", "skipped"] * 2

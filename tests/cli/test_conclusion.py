@@ -28,22 +28,19 @@ def test_several_models_end_with_a_table_and_a_list_for_each_compressor(
         link={"a_us": 100, "gbps": 0.2},
         strategies_by_compressor={"TopK": ["ddp", "omgs", "mergecomp"]},
     )
-    done = program.run("run", config, "--out", tmp_path)
+    done = program.run("run", config, "--out", tmp_path, "-v")
     assert done.returncode == 0, done.stderr
     result = result_of(tmp_path)
     cases, page = result["cases"], page_of(tmp_path / "result.json")
     assert [case["strategy"] for case in cases] == ["ddp", "wfbp", "mg_wfbp", "ddp", "omgs", "mergecomp"] * 2
     assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
     between = done.stdout[done.stdout.index("Hosts:") : done.stdout.index("Result:")]
-    assert len(re.findall(r"\n +net0 +net1\n", between)) == between.count("score [95 %]") == 2
+    assert len(re.findall(r"\n +net0 +net1\n(?!strategy)", between)) == between.count("score [95 %]") == 2
     assert "against DDP's default with topk density=0.01, in percent" in page and page.count("MergeComp") == 1
     dense, compressed = result["conclusion"]
     assert compressed["compression_text"] in between and "net1" in compressed["compression_text"]
     for conclusion in (dense, compressed):
-        leader = cases[conclusion["winners"][0]]["strategy"] if conclusion["winners"] else None
-        heading = conclusion["text"].partition(",")[0]
-        listed = re.search(rf"{heading}, over 2 jobs, against DDP's default.*:\n  {leader} ", between)
-        assert listed if leader else conclusion["text"] in between
+        assert conclusion["text"] in between
         for gain in (job["over_ddp"] for job in conclusion["jobs"]):
             fastest, ddp = (cases[gain[key]]["summary"]["median_ns"] for key in ("case", "against"))
             assert sum(gain["parts_ns"].values()) == pytest.approx(ddp - fastest, abs=1)
@@ -67,10 +64,10 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
     conditions = "Compute: simulated (the layers only wait). Link: emulated"
     winner, advice = result["conclusion"][0]["text"], result["advice"]["headline"]
     assert text.index(conditions) < text.index("vs DDP") < text.index("\nhidden: ") < text.index(f"Advice: {advice}")
-    assert text.count("step [95 %]") == 1 and "against default" not in text and "samples/s" not in text + page
+    assert text.count("step ms") == 1 and "against default" not in text and "samples/s" not in text + page
     name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
-    assert f"`{name}` is at -{gain}" in winner and re.search(rf"(?m)^{name} +none .* -{gain}", text)
-    assert re.search(rf"(?m)^  {name} +[\d.]+ ms +-{gain}  ties for first place", text.partition("Advice:")[0])
+    assert f"`{name}` is at -{gain}" in winner and re.search(rf"(?m)^{name} +\d .* -{gain}", text)
+    assert re.search(rf"(?m)^  uncompressed +{name} and \w+ tie at -{gain}", text.partition("Advice:")[0])
     parts = (
         conditions,
         f"Without compression, {name} ties for first place",
@@ -125,7 +122,7 @@ def test_a_wrong_pair_is_named(program: Any, make_config: Any, pairs: object, sa
 def test_the_stored_config_is_valid_after_another_compressor_was_chosen(program: Any, tmp_path: Path) -> None:
     found = program.json("run", "demo", "--dry-run", "--format", "json", "--compressor", "int8")
     (tmp_path / "again.yaml").write_text(json.dumps(found["config"]))
-    assert program.json("run", tmp_path / "again.yaml", "--dry-run", "--format", "json")["cases"] == 1
+    assert program.json("run", tmp_path / "again.yaml", "--dry-run", "--format", "json")["cases"] == found["cases"]
 
 
 def test_a_small_budget_finishes_the_first_models_and_each_resume_more(

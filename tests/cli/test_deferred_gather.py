@@ -36,7 +36,7 @@ def test_every_choice_of_buckets_is_sent_as_given_and_no_layer_precedes_the_norm
         buffers=buffers,
         link={"a_us": 2000, "gbps": 10},
     )
-    done = program.run("run", config, *printing(plans[6]))
+    done = program.run("run", config, *printing(plans[6]), "-v")
     assert done.returncode == 0 and "which can clip by the global norm" in " ".join(done.stdout.split()), done.stderr
     for result in (result_of(Path("out/small")), program.json("run", "out/small", "--json")):
         for plan, case in zip(plans, result["cases"], strict=True):

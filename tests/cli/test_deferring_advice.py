@@ -131,10 +131,10 @@ def write_model(scale=1):
 @pytest.mark.slow
 def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
     job = write_model(2) + " --samples 10"
-    text, setting = ask(program, f"{job} --strategy ddp,deferred_gather", "run")
+    text, setting = ask(program, f"{job} --strategy ddp,deferred_gather -v", "run")
     assert not offers(setting)["predicted"] and not setting["code"]
-    assert "is the fastest; needs the experimental defer_updates" in text and "not for ddp" not in text.lower()
-    assert "was compared with no other buckets that DDP can run" in text
+    assert "deferred_gather [2] is the fastest" in text and "not for ddp" not in text.lower()
+    assert "[2] needs the experimental defer_updates" in text and "its default had no rival" in text
     assert (
         plan_named_in(text).items()
         <= json.loads(printed(program, "plan out/result.json --strategy deferred_gather --format json")).items()
@@ -145,7 +145,7 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
 @pytest.mark.extended
 def test_recommend_offers_the_call_and_still_writes_buckets_for_ddp(program):
     # No machine uses this budget up, so every plan gets all its samples.
-    text, setting = ask(program, write_model(0.5) + " --budget 1h", "recommend")
+    text, setting = ask(program, write_model(0.5) + " --budget 1h -v", "recommend")
     assert offers(setting) and "defer_updates" not in setting["code"]
     assert plan_named_in(text)["strategy"] == "deferred_gather"
     assert json.loads(Path("out/plan.json").read_text())["needs"] == "ddp"

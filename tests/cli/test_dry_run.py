@@ -69,7 +69,7 @@ def test_the_longest_time_is_the_budget_of_all_launches_or_none(program, make_co
     [
         ({"strategies": ["wfpb"]}, "did you mean 'wfbp'"),
         ({"workloads": [{"file": "missing.yaml"}]}, "missing.yaml"),
-        ({"device": "cuda"}, "expected nccl"),
+        ({"device": "cuda", "collective": "gloo"}, "expected nccl"),
         ({"compute": {"mode": "gemm"}}, "needs the shapes"),
         (
             {"workloads": [{"profile": str(ROOT / "configs/profiles/resnet50_10g.json")}], "strategies": ["dear"]},

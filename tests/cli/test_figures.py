@@ -39,9 +39,10 @@ def number(cell):
 
 def demo_steps():
     """Returns each strategy's step in ms, from the tutorial's table."""
-    shown = re.findall(r"(?m)^(\w+) +none +\d+ +([\d.]+) \[", (ROOT / "docs/tutorial.md").read_text("utf-8"))
+    shown = re.findall(
+        r"(?m)^(\w+)  +\d+ +([\d.]+) .* \d+ %", (ROOT / "docs/tutorial.md").read_text("utf-8").partition("\n## 3. ")[0]
+    )
     assert dict(shown).keys() == {
-        "priority",
         "deferred_gather",
         "megatron",
         "optimal",

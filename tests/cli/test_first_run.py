@@ -21,7 +21,7 @@ def test_one_rank_sends_nothing_and_gets_no_verdict(program: Any, make_config: A
 
 def test_bus_bandwidth_is_that_of_nccl_tests(program: Any, make_config: Any, tmp_path: Path) -> None:
     config = make_config(ranks=[3], strategies=["single"], compute={"precision": "mixed", "priority": "equal"})
-    done = program.run("run", config, "--out", tmp_path)
+    done = program.run("run", config, "--out", tmp_path, "-v")
     (shown,) = re.findall(r"a bus bandwidth of (\S+) GB/s", done.stdout)
     largest = next(one for one in result_of(tmp_path)["calibrations"] if one["variant"] == "back_to_back")["points"][-1]
     assert float(shown) == pytest.approx(2 * 2 / 3 * largest["bytes"] / largest["ns"], rel=1e-3)

@@ -67,8 +67,8 @@ def test_the_worked_example_agrees_with_the_demo() -> None:
     worked = [int(value) for value in re.findall(r"(?m)(\d+) (?:ms|%) \|$", text_of("report.md"))]
     step, compute, exposed, communication, hidden, share = worked
     assert (exposed, hidden, share) == (step - compute, communication - exposed, round(100 * hidden / communication))
-    (row,) = re.findall(r"(?m)^ddp +none +3 +([\d.]+) .* baseline +([\d.]+) +(\d+) %", text_of("tutorial.md"))
-    assert [step, exposed, share] == pytest.approx(list(map(float, row)), rel=0.03)
+    (row,) = re.findall(r"(?m)^ddp +3 +(4[\d.]+) .* baseline +(\d+) % +([\d.]+)", text_of("tutorial.md"))
+    assert [step, share, exposed] == pytest.approx(list(map(float, row)), rel=0.03)
 
 
 @pytest.mark.parametrize(

@@ -26,11 +26,12 @@ from mergewise_track import ab_command  # noqa: E402
 from mergewise_track import cli as track_cli  # noqa: E402
 
 GROUPS = {
-    "measure": "run recommend check selftest calibrate export",
-    "predict": "simulate plan import reproduce",
-    "explain": "diagnose rank describe report",
-    "track": "compare ab history",
-    "look up": "list version completion help",
+    "Benchmark a machine or cluster": "run selftest check list",
+    "Report the results": "report rank",
+    "Track regressions in CI": "compare ab history",
+    "Tools to predict without running": "simulate reproduce calibrate import describe",
+    "Tools for your own training": "export recommend plan diagnose",
+    "About this program": "help version completion",
 }
 COMMANDS = " ".join(GROUPS.values()).split()
 
@@ -84,7 +85,7 @@ def examples_in(text):
 def test_the_help_groups_every_command_with_one_line(program):
     text = program.run("--help", COLUMNS="80").stdout
     for purpose, names in GROUPS.items():
-        lines = text.partition(f"\nCommands to {purpose}:\n")[2].partition("\n\n")[0].splitlines()
+        lines = text.partition(f"\n{purpose}:\n")[2].partition("\n\n")[0].splitlines()
         assert [line.split()[0] for line in lines] == names.split()
     assert sorted(program.run("nothing").stderr.partition("Valid: ")[2].strip().split(", ")) == sorted(COMMANDS)
     assert max(len(line) for line in text.splitlines() if not line.startswith("Manual: ")) <= 80

@@ -199,7 +199,7 @@ def test_a_simulation_reads_the_keys_that_the_page_says(program: Program, folder
 
 def test_the_help_lists_the_commands_that_the_program_accepts(program: Program) -> None:
     accepted = valid_names(program.run("no_such_command").stderr)
-    listed = "".join(re.findall(r"(?m)^Commands.*:\n((?:.+\n)+)", program.run("--help").stdout))
+    listed = "".join(re.findall(r"(?m)^(?!Options)\S.*:\n((?:.+\n)+)", program.run("--help").stdout))
     assert set(re.findall(r"(?m)^  (\S+)  ", listed)) == accepted != set()
 
 

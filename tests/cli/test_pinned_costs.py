@@ -8,7 +8,7 @@ def test_a_measured_profile_pins_the_costs(program, make_config, tmp_path, monke
     monkeypatch.chdir(tmp_path)
     config = make_config(strategies=["optimal"], workloads=[{"file": "it's mine.yaml"}])
     (tmp_path / "small.model.yaml").rename("it's mine.yaml")
-    said = program.run("run", config).stdout
+    said = program.run("run", config, "-v").stdout
     assert "calibrated in this run; an all-reduce on 2 ranks" in said
     done = program.run(
         "calibrate",
@@ -26,7 +26,7 @@ def test_a_measured_profile_pins_the_costs(program, make_config, tmp_path, monke
         "all_reduce",
     )
     assert [line.split()[0] for line in done.stdout.splitlines()[-3:]] == ["Verdict:", "Profile:", "Record:"]
-    said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}])).stdout
+    said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}]), "-v").stdout
     assert "pinned by the profile" in said and "calibrate" not in said
     assert result_of(tmp_path / "out/small")["calibrations"] == []
     assert "small, batch 2," in said

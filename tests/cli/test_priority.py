@@ -34,7 +34,7 @@ def test_every_order_is_sent_as_given_and_its_layers_wait(program, make_config, 
         buffers=buffers,
         link={"a_us": 2000, "gbps": 10},
     )
-    done = program.run("run", config, *printing("mine", groups=[1, 2, 3], order=orders[5]))
+    done = program.run("run", config, *printing("mine", groups=[1, 2, 3], order=orders[5]), "-v")
     assert done.returncode == 0 and "Bound: " in done.stdout and "Not for DDP" in done.stdout, done.stderr
     for result in (result_of(Path("out/small")), program.json("run", "out/small", "--json")):
         for order, case in zip(orders, result["cases"], strict=True):

@@ -135,13 +135,13 @@ def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     assert done.returncode == 0, done.stderr
     cases = result_of(tmp_path)["cases"]
     assert {case["workload"]["times"] for case in cases} == {"measured"}
-    for words in ("Predictions: ", "off by at most", "may not hold on your cluster", "(one_host)", "Next:",
-                  str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "step [95 %]"):
+    for words in ("Link: real, within one host", "the most promising were measured", "\nVerdict", "\nAdvice: ",
+                  str(tmp_path / "plan.json"), str(tmp_path / "result.json"), "step ms"):
         assert words in done.stdout
     verdicts = ["merge as ", "do not merge: ", "it makes no difference: ", "undecided: "]
     if any(0 < len(case["samples_ns"]) < 5 for case in cases):  # too few for an interval
         verdicts.append("no verdict: ")
-    assert any(begin in done.stdout for begin in verdicts)
+    assert result_of(tmp_path)["recommendation"]["text"].startswith(tuple(verdicts))
     assert "link_emulated" not in done.stdout
 
 
@@ -210,5 +210,5 @@ def test_a_killed_rank_is_named_once(program, tmp_path, model):
 def test_help_says_what_comes_out(program):
     done = program.run("recommend", "--help")
     assert done.returncode == 0
-    for words in ("merge as X", "do not merge", "it makes no difference", "plan.json", "On a cluster", "--link"):
+    for words in ("the code for the advised one", "plan.json", "On a cluster", "--link"):
         assert words in done.stdout

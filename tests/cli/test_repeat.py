@@ -40,7 +40,7 @@ def test_the_printed_command_repeats_every_plan_without_any_other_file(program, 
         buffers="copy",
         iterations=FEW,
     )
-    said = program.run("run", config, "-o", "it's mine").stdout
+    said = program.run("run", config, "-o", "it's mine", "-v").stdout
     (command,) = (shlex.split(line) for line in said.splitlines() if line.strip().startswith("mergewise run"))
     for file in Path().glob("*.yaml"):
         file.unlink()

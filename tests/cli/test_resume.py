@@ -32,14 +32,14 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
     table = process.communicate(timeout=60)[0].split("Result:")[0]
     before = result_of(out)
     finished = [case for case in before["cases"] if case["status"] == "ok"]
-    assert 2 <= len(finished) < 4 and "quick, batch 2, 2 ranks (times" in table and " fp16 " in table
+    assert 2 <= len(finished) < 4 and "Job: quick, batch 2, 2 ranks on n1." in table and " fp16 " in table
 
     done = program.run("run", config, "--out", out, "--resume", "--budget", "10m", SLURMD_NODENAME="n2")
     assert done.returncode == 0, done.stderr
     assert f"resuming after {len(finished)} finished cases" in done.stderr and "quick" not in done.stderr
-    # Which remarks hold for all cases depends on the later ones too.
-    rows = re.findall(r"(?m)^single .* %", table)
-    assert len(rows) >= 2 and all(row in done.stdout for row in rows) and "2 ranks on n1" in done.stdout
+    steps = re.findall(r"(?m)^single\D*(?:fp16)? +1 +([\d.]+) ", table)
+    assert len(steps) == 2 and all(f" {step}" in done.stdout for step in steps)
+    assert "2 ranks on n1, and later on n2." in done.stdout
     after = result_of(out)
     assert after["complete"] and after["cases"][: len(finished)] == finished
     assert [case["hosts"] for case in after["cases"][len(finished) :]] == [["n2", "n2"]] * (4 - len(finished))

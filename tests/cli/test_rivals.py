@@ -49,7 +49,7 @@ def test_a_tuned_case_records_its_value_and_keeps_its_name_over_jobs(program):
 
 
 def test_a_run_shows_the_values_and_a_repetition_keeps_them(program, make_config):
-    done = program.run("run", make_config(strategies=TUNED, iterations={"block": 1, "max": 2}))
+    done = program.run("run", make_config(strategies=TUNED, iterations={"block": 1, "max": 2}), "-v")
     tuned = [case["tuned"] for case in result_of(Path("out/small"))["cases"]]
     for values in tuned:
         ((name, value),) = values.items()

@@ -78,7 +78,9 @@ def test_all_outputs_agree_on_a_sweep_a_skipped_case_a_slowed_link_and_a_disturb
     ]
     assert float(printed[1]["hidden_fraction"]) == pytest.approx(sum(shares) / 2)
 
-    terminal, markdown = (program.run("rank", disturbed, "--format", form).stdout for form in ("table", "markdown"))
+    terminal, markdown = (
+        program.run("rank", disturbed, "-v", "--format", form).stdout for form in ("table", "markdown")
+    )
     page = page_of(disturbed / "launches.json")
     for text in (" ".join(terminal.split()), markdown, page):
         for said in (
@@ -91,7 +93,8 @@ def test_all_outputs_agree_on_a_sweep_a_skipped_case_a_slowed_link_and_a_disturb
             assert said in text
         assert re.search(rf"\b{100 * rows[1]['hidden']:.0f}(\.\d)? %|{100 * rows[1]['hidden']:.1f} %", text)
     assert [line.split(" | ")[2] for line in markdown.splitlines() if "do not trust" in line] == ["dear"]
-    assert "Do not trust the time of `dear`: 1 of 4 cases drifted" in " ".join(terminal.split())
+    assert 'Do not trust the times marked "!": 1 of 4 cases drifted' in " ".join(terminal.split())
+    assert re.findall(r"(?m)^(\S+) .*  !", terminal) == ["dear"]
     assert "Do not trust the time of dear: 1 of 4 cases drifted" in page
     assert "ddp by bucket_cap_mb" in page and "against DDP's predicted step" in page
 

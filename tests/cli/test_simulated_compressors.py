@@ -89,7 +89,7 @@ def test_real_kernels_that_miss_their_given_costs_get_a_note(program, make_confi
         iterations=FEW,
     )
     said = " ".join(program.run("run", config).stdout.split())
-    assert "the real compressor topk" in said and "Compressors: simulated." not in said
+    assert "The plans for topk assume" in said and "Compressors: simulated." not in said
 
 
 def test_real_gemms_are_refused(program, make_config):

@@ -40,7 +40,7 @@ def test_a_real_link_is_slowed_to_the_ratio_and_nobody_is_advised(program, confi
     done = program.run("run", config([1, 2]), MERGEWISE_REPORT="on")
     assert done.returncode == 0, done.stderr
     assert "link slowed" in done.stdout and "layer times scaled by" in done.stdout
-    assert "DistributedDataParallel(" not in done.stdout and "variation between launches" in done.stdout
+    assert "DistributedDataParallel(" not in done.stdout and "in this launch" in done.stdout
     result = result_of(Path("out/small"))
     for case in result["cases"]:
         job = case["workload"]

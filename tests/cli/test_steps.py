@@ -85,12 +85,16 @@ def test_a_name_does_not_depend_on_the_other_cases(steps, make_config):
 
 def test_repetitions_give_strict_json_with_the_plans_of_run(steps, program, make_config, tmp_path):
     config = make_config(strategies=["single", "wfbp"], link=LINK)
-    output, _ = steps.run(config, QUICK, "--benchmark_repetitions=2", "--benchmark_format=json", "--benchmark_out=s.json")
+    output, _ = steps.run(
+        config, QUICK, "--benchmark_repetitions=2", "--benchmark_format=json", "--benchmark_out=s.json"
+    )
     document = strict(output)
     assert document["benchmarks"] == strict((tmp_path / "s.json").read_text())["benchmarks"]
     rows = [row for row in document["benchmarks"] if row["run_type"] == "iteration"]
     assert program.run("run", config, "-o", tmp_path).returncode == 0
-    assert [row["buckets"] for row in rows[::2]] == [len(case["plan"]["groups"]) for case in result_of(tmp_path)["cases"]]
+    assert [row["buckets"] for row in rows[::2]] == [
+        len(case["plan"]["groups"]) for case in result_of(tmp_path)["cases"]
+    ]
     for single in rows[:2]:
         # The layers wait for 2.7 ms, and the link for 5.5 ms. No wait can end early.
         assert single["real_time"] > 8 and single["time_unit"] == "ms"
@@ -127,7 +131,11 @@ def test_failed_and_skipped_cases_are_named_but_have_no_row(steps, make_config, 
         ({}, ["--samples", "3"], "use --benchmark_min_time"),
         ({}, ["--modl", "resnet50"], "did you mean '--model'"),
         ({"ranks": [1, 2]}, [], "has a list of `ranks`"),
-        ({"device": "cuda", "collective": "nccl", "nccl_sweep": [{"max_ctas": 1}]}, ["--benchmark_list_tests"], "`nccl_sweep`"),
+        (
+            {"device": "cuda", "collective": "nccl", "nccl_sweep": [{"max_ctas": 1}]},
+            ["--benchmark_list_tests"],
+            "`nccl_sweep`",
+        ),
     ],
 )
 def test_bad_input_is_rejected_before_any_rank_connects(steps, make_config, keys, flags, said):
@@ -136,14 +144,24 @@ def test_bad_input_is_rejected_before_any_rank_connects(steps, make_config, keys
 
 
 def test_a_bad_output_ends_the_other_ranks_of_a_launcher_too(steps, make_config, tmp_path):
-    words = (make_config(), "--world-size", 2, "--rendezvous", f"file:{tmp_path}/place", "--benchmark_out=missing/s.json")
+    words = (
+        make_config(),
+        "--world-size",
+        2,
+        "--rendezvous",
+        f"file:{tmp_path}/place",
+        "--benchmark_out=missing/s.json",
+    )
     for process in [steps.start(*words, "--rank", rank) for rank in (0, 1)]:
         code, errors = end(process, 50)
         assert code == 2 and "choose another with --benchmark_out" in errors
 
 
 def test_an_output_that_is_lost_is_a_failure(steps, make_config):
-    assert "cannot write /dev/full" in steps.run(make_config(strategies=["ddp"]), QUICK, "--benchmark_out=/dev/full", status=3)[1]
+    assert (
+        "cannot write /dev/full"
+        in steps.run(make_config(strategies=["ddp"]), QUICK, "--benchmark_out=/dev/full", status=3)[1]
+    )
 
 
 def test_one_rank_hides_nothing_and_says_so(steps, make_config):
@@ -166,8 +184,13 @@ def ranges_of_a_rank(directory: Path) -> Counter[str]:
 def test_a_case_is_verified_before_it_is_timed_and_has_the_ranges_of_run(steps, program, make_config, tmp_path):
     recording = {"NVTX_INJECTION64_PATH": str(need_nvtx_recorder(program.path)), "MERGEWISE_NVTX_RECORD": str(tmp_path)}
     output, _ = steps.run(
-        make_config(strategies=["ddp"]), "--nvtx", "groups", "--benchmark_min_time=0", "--benchmark_repetitions=3",
-        "--benchmark_format=json", **recording
+        make_config(strategies=["ddp"]),
+        "--nvtx",
+        "groups",
+        "--benchmark_min_time=0",
+        "--benchmark_repetitions=3",
+        "--benchmark_format=json",
+        **recording,
     )
     ranges = ranges_of_a_rank(tmp_path)
     phases = [name.rpartition(", ")[2] for name in ranges if name.startswith("small, batch 2, ddp, none, ")]
@@ -215,7 +238,7 @@ def test_compare_takes_another_link_for_another_machine(steps, program, make_con
     context = strict((tmp_path / "base/0.json").read_text())["context"]
     assert context["mergewise_hosts"] == "1 host with 2 ranks" and context["mergewise_device"].startswith("cpu, ")
     done = program.run("compare", tmp_path / "base", tmp_path / "new")
-    assert done.returncode == 2 and "0.02 Gbit/s" in " ".join((done.stdout + done.stderr).split())
+    assert done.returncode == 3 and "0.02 Gbit/s" in " ".join((done.stdout + done.stderr).split())
 
 
 def test_the_help_has_the_flags_of_a_job_and_of_the_library(steps):

@@ -74,7 +74,7 @@ def test_two_hosts_of_two_ranks_are_hierarchical_unless_told_otherwise(
         iterations=SHORT,
         compressors=["int8", {"int8": {"topology": "flat"}}],
     )
-    printed = on_hosts(program, tmp_path, "abab", "run", config, "--out", tmp_path)
+    printed = on_hosts(program, tmp_path, "abab", "run", config, "--out", tmp_path, "-v")
     assert "int8 used the hierarchical exchange" in printed and "topology=flat used the flat exchange" in printed
     result = valid_result(tmp_path)
     by_hosts, flat = result["cases"]
@@ -166,9 +166,9 @@ def test_a_calibration_has_the_costs_of_the_exchange_that_runs_there(
 def test_buckets_are_recommended_for_a_compressor(program: Any, make_config: Any, tmp_path: Path) -> None:
     make_config()
     command = ["recommend", "--file", tmp_path / "small.model.yaml", "--ranks", 2, "--out", tmp_path, "--compressor"]
-    done = program.run(*command, "int4,topology=flat,seed=5")
+    done = program.run(*command, "int4,topology=flat,seed=5", "-v")
     assert done.returncode == 0, done.stderr
-    assert "All plans compress with int4" in done.stdout and "Horovod" not in done.stdout
+    assert "Verdict, against DDP's default with int4" in done.stdout and "Horovod" not in done.stdout
     call = 'mergewise.compress_gradients(model, "int4", topology="flat", seed=5)'
     assert call in done.stdout and call in page_of(tmp_path / "result.json")
     assert json.loads((tmp_path / "plan.json").read_text())["collective"] == "all_to_all"

@@ -53,7 +53,7 @@ def test_distrust_reaches_the_file_and_the_page_but_not_the_exit_code(program: A
     assert "machine_bound" in result["trust"]["causes"] and len(result["comparisons"]) == 1
     text = page_of(tmp_path / "result.json")
     assert done.stdout.splitlines()[0].endswith("Gloo")
-    assert result["trust"]["text"] in done.stdout.partition("\nhidden: ")[2].splitlines()
+    assert result["trust"]["text"].partition(": ")[2] in done.stdout.partition("\nWarnings:\n- Do not trust ")[2]
     assert result["trust"]["text"] in text and "costs are pinned" in text
 
 
@@ -134,9 +134,9 @@ def test_the_demo_measures_the_plans_that_its_profile_predicts(program: Any, tmp
         ],
         compressors=PINNED_COMPRESSORS,
     )
-    done = program.run("run", "demo", "--no-report", "--out", tmp_path / "demo", timeout=240)
+    done = program.run("run", "demo", "-v", "--no-report", "--out", tmp_path / "demo", timeout=240)
     assert done.returncode in (0, 3) and "pinned by the profile" in done.stdout, done.stderr
     measured = result_of(tmp_path / "demo")["cases"]
     plans = {(case["strategy"], case["compressor"]): case["plan"]["groups"] for case in predicted if case["plan"]}
-    assert len(measured) == 14
+    assert len(measured) == 12
     assert all(case["plan"]["groups"] == plans[case["strategy"], case["compressor"]] for case in measured)

@@ -57,7 +57,7 @@ def test_output_fits_and_keeps_every_id_and_number(program, words):
         narrow = program.run(*words.split(), COLUMNS=str(columns)).stdout
         assert too_wide(narrow, columns) == []
         assert ids_and_numbers(wide.stdout) <= ids_and_numbers(narrow)
-    assert wide.stdout.startswith("paper ") == (words == "reproduce all")
+    assert wide.stdout.startswith("MG-WFBP: ") == (words == "reproduce all")
 
 
 def test_the_width_is_the_terminals_unless_columns_is_set(program):
@@ -105,7 +105,9 @@ def test_a_note_on_several_tables_is_printed_once(program):
 def test_a_run_fits_a_terminal_and_ends_with_its_conclusion(program, make_config):
     text = in_terminal([str(program.path), "run", str(make_config())], 80, CUDA_VISIBLE_DEVICES="")
     assert too_wide(text, 80) == []
-    assert re.search(r"(?m)^ +mergewise run \S+/result.json$", text)
-    *_, conclusion, paths = text.split("\n\n")
-    assert re.search(r"(?m)^(Keep the default: |To decide it, |    model = )", conclusion)
-    assert "\nHosts:" in text and "Result: " in paths and all(map(PATH_LINE.match, paths.splitlines()))
+    details, *paths = text.split("\n\n")[-1].splitlines()
+    assert text.index("\nVerdict") < text.index("\nAdvice: ") and details.startswith("Details: mergewise report ")
+    assert paths[0].startswith("Result: ") and all(map(PATH_LINE.match, paths))
+    long = in_terminal([str(program.path), "run", str(make_config()), "-v"], 80, CUDA_VISIBLE_DEVICES="")
+    assert too_wide(long, 80) == [] and "\nHosts:" in long
+    assert re.search(r"(?m)^ +mergewise run \S+/result.json$", long)

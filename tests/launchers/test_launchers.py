@@ -40,7 +40,7 @@ def test_a_command_of_the_page_measures_on_the_launchers_hosts(sandbox: Sandbox,
     cases = cases_in(folder)
     assert [case["hosts"] for case in cases] == [[first, last], [first, first, last, last]]
     assert ["one_host" in case["flags"] for case in cases] == [first == last] * 2
-    assert f"4 ranks on {first}\n" in said if first == last else f"4 ranks on {first} (2), {last} (2)\n" in said
+    assert f"4 ranks on {first}." in said if first == last else f"4 ranks on {first} (2), {last} (2)." in said
 
 
 def test_packed_fills_one_node_and_is_flagged(sandbox: Sandbox, folder: Path) -> None:

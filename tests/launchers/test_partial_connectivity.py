@@ -74,7 +74,7 @@ def test_a_second_card_in_the_subnet_is_found_out_until_the_routes_are_right(hos
 def test_a_run_records_the_card_that_carried_the_data(hosts: Hosts) -> None:
     hosts.make(2).plug("eth1", "10.88.0.{}/24", first=11)
     done = hosts.run(*run_arguments(hosts), "--interface", "eth1")
-    assert done.codes == [0, 0] and "Warning: on h0, h1 the data leave by eth0" in done.printed, done.logs
+    assert done.codes == [0, 0] and "\n- on h0, h1 the data leave by eth0" in done.printed, done.logs
     (case,) = cases_in(hosts.folder)
     assert case["communicator"].endswith("tcp on 10.88.0.11 via eth0")
     assert case["findings"][0]["kind"] == "other_interface"
@@ -145,7 +145,7 @@ def test_bare_ipv6_addresses_work(hosts: Hosts) -> None:
 
 def test_hosts_of_one_name_are_told_apart(hosts: Hosts) -> None:
     done = hosts.make(2).run(*run_arguments(hosts), name="pod")
-    assert "2 ranks on pod (10.88.0.1), pod (10.88.0.2)\n" in done.printed, done.logs
+    assert "2 ranks on pod (10.88.0.1), pod (10.88.0.2)." in done.printed, done.logs
     assert cases_in(hosts.folder)[0]["hosts"] == ["pod (10.88.0.1)", "pod (10.88.0.2)"]
 
 

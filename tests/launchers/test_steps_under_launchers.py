@@ -16,7 +16,9 @@ import pytest
     ids=["srun", "mpirun", "torchrun"],
 )
 def test_one_rank_writes_the_steps_of_all(sandbox, folder, launcher, hosts, link):
-    done = sandbox.run(f"{launcher} mergewise_steps cluster --benchmark_min_time=0.01 --benchmark_out=steps.json", folder)
+    done = sandbox.run(
+        f"{launcher} mergewise_steps cluster --benchmark_min_time=0.01 --benchmark_out=steps.json", folder
+    )
     assert done.returncode == 0, done.stderr
     document = json.loads((folder / "steps.json").read_text())
     (row,) = document["benchmarks"]

@@ -23,7 +23,7 @@ SHORTER_DEMO = {
     "block: 1, max: 12": "block: 1, max: 2",
 }
 # Lines that no measurement changes, apart from their numbers.
-STEADY = re.compile(r"strategy +(compressor|buckets)|Result:|Report:|Wrote ")
+STEADY = re.compile(r"strategy +buckets|Result:|Report:|Wrote ")
 
 
 def substituted(text, substitutions):
@@ -59,7 +59,7 @@ def test_the_tutorial_with_less_to_measure(tmp_path):
     (tmp_path / "demo.yaml").write_text(demo)
     table = follow(substituted(tutorial_page.PAGE.read_text(), SHORTER_PAGE), tmp_path)
     ending = table.partition("\nstrategy")[2]
-    assert re.search(r"Do not trust these times: (\d+) of \1 cases got only 2 samples", ending)
+    assert re.search(r"Do not trust the times marked .*: (\d+) of \1 cases got only 2 samples", ending)
 
 
 @pytest.mark.nightly

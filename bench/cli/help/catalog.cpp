@@ -4,28 +4,47 @@
 namespace mergewise {
 namespace {
 
+constexpr const char* kBenchmark = "Benchmark a machine or cluster";
+constexpr const char* kReport = "Report the results";
+constexpr const char* kTrack = "Track regressions in CI";
+constexpr const char* kPredict = "Tools to predict without running";
+constexpr const char* kTrain = "Tools for your own training";
+constexpr const char* kAbout = "About this program";
+
 constexpr CommandSummary kCommandSummaries[] = {
-    {"measure", "run", "Benchmark the strategies of a config on real ranks"},
-    {"measure", "recommend", "Measure which buckets are the fastest for one model"},
-    {"measure", "check", "Find slow links and mismatched hosts in a cluster"},
-    {"measure", "selftest", "Test this installation and its GPUs in two minutes"},
-    {"measure", "calibrate", "Measure collectives and layers, and write a profile for `plan`"},
-    {"measure", "export", "Time your PyTorch model, and write a model file"},
-    {"predict", "simulate", "Predict step time and memory for buckets, compressors and FSDP"},
-    {"predict", "plan", "Compute one strategy's buckets, and export them to a framework"},
-    {"predict", "import", "Make a model or cluster file from a trace or from nccl-tests"},
-    {"predict", "reproduce", "Recompute the results of the published papers"},
-    {"explain", "diagnose", "Find in profiler traces why your training waits, and what helps"},
-    {"explain", "rank", "Rank the strategies over several launches of one config"},
-    {"explain", "describe", "Show a model's layers, tensors and times"},
-    {"explain", "report", "Print a result, or make its HTML page, CSV tables or figures"},
-    {"track", "compare", "Report regressions between two sets of results"},
-    {"track", "ab", "Run two benchmarks interleaved, and report regressions"},
-    {"track", "history", "Store results over time, and find sudden or gradual slowdowns"},
-    {"look up", "list", "List the strategies, models, clusters, configs and other ids"},
-    {"look up", "version", "Print the version, the commit and the CUDA targets"},
-    {"look up", "completion", "Print the completion script for bash, zsh or fish"},
-    {"look up", "help", "Print a command's options and examples"}};
+    {kBenchmark, "run", "Measure the step time and the overlap of each strategy"},
+    {kBenchmark, "selftest", "Test this installation and its GPUs in two minutes"},
+    {kBenchmark, "check", "Find slow links and mismatched hosts in a cluster"},
+    {kBenchmark, "list", "List the strategies, models, clusters, configs and other ids"},
+    {kReport, "report", "Print a result, or make its HTML page, CSV tables or figures"},
+    {kReport, "rank", "Rank the strategies over several launches of one config"},
+    {kTrack, "compare", "Report regressions between two sets of results"},
+    {kTrack, "ab", "Run two benchmarks interleaved, and report regressions"},
+    {kTrack, "history", "Store results over time, and find sudden or gradual slowdowns"},
+    {kPredict, "simulate", "Predict step time and memory for buckets, compressors and FSDP"},
+    {kPredict, "reproduce", "Recompute the results of the published papers"},
+    {kPredict, "calibrate", "Measure collectives and layers, and write a profile for `plan`"},
+    {kPredict, "import", "Make a model or cluster file from a trace or from nccl-tests"},
+    {kPredict, "describe", "Show a model's layers, tensors and times"},
+    {kTrain, "export", "Time your PyTorch model, and write a model file"},
+    {kTrain, "recommend", "Measure which buckets are the fastest for one model"},
+    {kTrain, "plan", "Compute one strategy's buckets, and export them to a framework"},
+    {kTrain, "diagnose", "Find in profiler traces why your training waits, and what helps"},
+    {kAbout, "help", "Print a command's options and examples"},
+    {kAbout, "version", "Print the version, the commit and the CUDA targets"},
+    {kAbout, "completion", "Print the completion script for bash, zsh or fish"}};
+
+constexpr OptionGroup kGroupsOfRun[] = {
+    {"What to measure",
+     "--model --batch --strategy --bucket-cap-mb --compressor --option --comm-ratio"},
+    {"Where", "--device --ranks --link --accelerator"},
+    {"How long", "--samples --budget --launches --resume --dry-run"},
+    {"Output", "--out --format --json --verbose --no-report --nvtx --framework"},
+    {"Details of the model",
+     "--file --sequence-length --image-size --lora --arithmetic --grad-dtype --accumulation"},
+    {"Your own strategy", "--strategy-command --strategy-timeout"},
+    {"With one process per rank, started by a launcher or by hand",
+     "--rank --world-size --local-rank --rendezvous --interface --address"}};
 
 // An example is never wrapped, so it has at most 78 columns.
 constexpr HelpExample kHelpExamples[] = {
@@ -95,6 +114,10 @@ constexpr HelpExample kHelpExamples[] = {
 }  // namespace
 
 std::span<const CommandSummary> command_summaries() { return kCommandSummaries; }
+
+std::span<const OptionGroup> option_groups(std::string_view command) {
+  return command == "mergewise run" ? kGroupsOfRun : std::span<const OptionGroup>();
+}
 
 std::span<const HelpExample> help_examples() { return kHelpExamples; }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the help says beside the options: the groups of commands, and each command's examples.
+// What the help says beside the options: the groups of commands and options, and the examples.
 #pragma once
 
 #include <span>
@@ -8,13 +8,21 @@
 namespace mergewise {
 
 struct CommandSummary {
-  std::string_view purpose;  ///< completes the heading "Commands to ..."
+  std::string_view heading;
   std::string_view name;
   std::string_view summary;
 };
 
 /// Returns the commands in the order of the top help.
 [[nodiscard]] std::span<const CommandSummary> command_summaries();
+
+struct OptionGroup {
+  std::string_view heading;
+  std::string_view flags;  ///< with spaces between them
+};
+
+/// Returns the groups in the help of a command such as "mergewise run". Most commands have none.
+[[nodiscard]] std::span<const OptionGroup> option_groups(std::string_view command);
 
 struct HelpExample {
   std::string_view command;  ///< whose help shows it, such as "import timings"

@@ -12,7 +12,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <sstream>
 
 namespace mergewise {
@@ -66,10 +65,8 @@ bool is_main_program(const CLI::App& command) {
 std::vector<HelpEntry> command_entries(const CLI::App& command) {
   std::vector<HelpEntry> entries;
   if (is_main_program(command)) {
-    for (const auto& [purpose, name, summary] : command_summaries()) {
-      entries.push_back(
-          {fmt::format("Commands to {}", purpose), std::string(name), std::string(summary)});
-    }
+    for (const auto& [heading, name, summary] : command_summaries())
+      entries.push_back({std::string(heading), std::string(name), std::string(summary)});
     return entries;
   }
   for (const CLI::App* below : command.get_subcommands({})) {
@@ -96,30 +93,32 @@ HelpEntry option_entry(const CLI::Option& option) {
   return {option.get_group(), join(flags_of(option)) + (value.empty() ? "" : " " + value), text};
 }
 
-std::string option_sections(const CLI::App& command) {
-  std::vector<HelpEntry> arguments;
-  std::vector<HelpEntry> options;
-  for (const CLI::Option* option : shown_options(command)) {
-    (option->get_positional() ? arguments : options).push_back(option_entry(*option));
-  }
-  std::stable_partition(options.begin(), options.end(),
-                        [](const HelpEntry& entry) { return entry.heading == "Options"; });
-  return sections(arguments) + sections(options);
-}
-
 // Returns a name such as "mergewise import timings".
 std::string full_name(const CLI::App& command) {
   const CLI::App* parent = command.get_parent();
   return (parent == nullptr ? "" : full_name(*parent) + " ") + command.get_name();
 }
 
-std::string synopsis(const CLI::App& command) {
-  std::string text = full_name(command);
-  text += subcommand_names(command).empty() ? " [OPTIONS]" : " COMMAND [OPTIONS]";
-  for (const CLI::Option* option : shown_options(command)) {
-    if (option->get_positional()) text += " " + argument_term(*option);
+std::string option_sections(const CLI::App& command) {
+  std::vector<HelpEntry> arguments;
+  std::vector<HelpEntry> options;
+  std::vector<const CLI::Option*> left = shown_options(command);
+  std::vector<HelpEntry> grouped;
+  for (const OptionGroup& group : option_groups(full_name(command))) {
+    std::istringstream flags{std::string(group.flags)};
+    for (std::string flag; flags >> flag;) {
+      const CLI::Option* option = command.get_option(flag);
+      grouped.push_back(option_entry(*option));
+      grouped.back().heading = group.heading;
+      std::erase(left, option);
+    }
   }
-  return text;
+  for (const CLI::Option* option : left)
+    (option->get_positional() ? arguments : options).push_back(option_entry(*option));
+  std::stable_partition(options.begin(), options.end(),
+                        [](const HelpEntry& entry) { return entry.heading == "Options"; });
+  options.insert(options.begin(), grouped.begin(), grouped.end());
+  return sections(arguments) + sections(options);
 }
 
 std::string examples_section(const CLI::App& command) {
@@ -140,90 +139,6 @@ std::string manual_line() {
   }
 }
 
-// Returns the valid value that is nearest to the mistyped one, or "".
-std::string nearest_value(const std::string& message) {
-  const std::size_t end = message.rfind(" not in {");
-  if (const std::size_t begin = message.find(": "); end != std::string::npos && begin + 2 <= end) {
-    return nearest(message.substr(begin + 2, end - begin - 2), choices_in(message.substr(end)));
-  }
-  return "";
-}
-
-// Returns the name of the flag that the user probably meant and has not given yet, or "". Names
-// have no leading dashes, which would count as letters that match.
-std::string meant_flag(const CLI::App& command, const std::string& typed) {
-  static const std::multimap<std::string, std::string> kOtherNames{
-      {"bandwidth", "network-gbps"},
-      {"gbps", "network-gbps"},
-      {"network", "network-gbps"},
-      {"latency", "network-latency-us"},
-      {"gpus", "ranks"},
-      {"num_gpus", "ranks"},
-      {"world_size", "ranks"},
-      {"hosts", "nodes"},
-      {"num_nodes", "nodes"},
-      {"nproc_per_node", "gpus-per-node"},
-      {"batch_size", "batch"},
-      {"seq_len", "sequence-length"},
-      {"seq_length", "sequence-length"},
-      {"precision", "arithmetic"},
-      {"dtype", "arithmetic"},
-      {"grad_accum", "accumulation"},
-      {"gradient_accumulation_steps", "accumulation"},
-      {"file", "model"},
-      {"bandwidth", "link"},
-      {"latency", "link"},
-      {"runs", "launches"},
-      {"repeat", "launches"},
-      {"repeats", "launches"},
-      {"repetitions", "launches"},
-      {"trials", "launches"},
-      {"iterations", "samples"},
-      {"iters", "samples"},
-      {"steps", "samples"},
-      {"bucket_cap_mb", "bucket-cap-mb"},
-      {"bucket_cap_mb", "option bucket_cap_mb=N"},
-      {"ddp_bucket_size", "option bucket_size=N"},
-      {"use_distributed_optimizer", "option distributed_optimizer=true"},
-      {"reduce_bucket_size", "option reduce_bucket_size=N"},
-      {"cycle_time", "option cycle_ns=5ms"},
-      {"cycle_time_ms", "option cycle_ns=5ms"},
-      {"fusion_threshold", "option fusion_bytes=64MiB"},
-      {"fusion_threshold_mb", "option fusion_bytes=64MiB"}};
-  std::vector<std::string> names;
-  for (const CLI::Option* option : shown_options(command)) {
-    if (option->count() > 0 && !option->check_lname("option")) continue;
-    names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
-  }
-  if (std::string spelled = spelled_as(typed, names); spelled != typed) return spelled;
-  std::string id = as_id(typed);
-  if (!kOtherNames.contains(id) && id.find("bucket") != std::string::npos) id = "bucket_cap_mb";
-  const auto [first, last] = kOtherNames.equal_range(id);
-  for (auto other = first; other != last; ++other) {
-    const std::string& meant = other->second;
-    if (std::ranges::count(names, meant.substr(0, meant.find(' '))) > 0) return meant;
-  }
-  // The word is no typo, so a flag that only looks like it would mislead.
-  return first == last ? nearest(typed, names) : "";
-}
-
-constexpr const char* kWhichCommand =
-    "Use `run` to compare the strategies on this machine or cluster, `recommend` to measure which "
-    "DDP buckets suit one model there, and `simulate` to predict either for hardware that you only "
-    "describe.";
-
-// Returns the message about the first flag that the command does not have, or "".
-std::string unknown_flag(const CLI::App& command) {
-  for (const std::string& word : command.remaining()) {
-    if (!word.starts_with("--") || word == "--") continue;
-    const std::string flag = word.substr(0, word.find('='));
-    const std::string meant = meant_flag(command, flag.substr(2));
-    return fmt::format("not expected: {}{}", excerpt(flag),
-                       meant.empty() ? "" : fmt::format(", did you mean '--{}'?", meant));
-  }
-  return "";
-}
-
 }  // namespace
 
 std::string help_text(const CLI::App& command) {
@@ -231,14 +146,16 @@ std::string help_text(const CLI::App& command) {
   const std::string exit_codes = paragraphs(
       fmt::format("Exit codes: 0 success, {}2 bad input or usage, 3 run or verification failed.",
                   is_main_program(command) ? "1 regression found, " : ""));
+  // Below several screens of options, nobody would find the examples.
+  const bool is_long = !option_groups(full_name(command)).empty();
+  const std::string examples = examples_section(command);
   std::string text = paragraphs(command.get_description() + ".") + "\nUsage: " + synopsis(command) +
-                     "\n" + sections(command_entries(command)) + option_sections(command);
+                     "\n" + (is_long ? examples : "") + sections(command_entries(command)) +
+                     option_sections(command);
   if (!command.get_footer().empty()) text += "\n" + paragraphs(command.get_footer());
-  if (!is_main_program(command)) {
-    return text + examples_section(command) + "\n" + exit_codes;
-  }
-  return text + "\n" + paragraphs(kWhichCommand) + "\n" + exit_codes + manual_line() +
-         "Start with: mergewise run demo\n";
+  text += (is_long ? "" : examples) + "\n" + exit_codes;
+  if (!is_main_program(command)) return text;
+  return text + manual_line() + "Start with: mergewise run demo\n";
 }
 
 const CLI::App& chosen_command(const CLI::App& app) {
@@ -246,27 +163,13 @@ const CLI::App& chosen_command(const CLI::App& app) {
   return parsed.empty() ? app : chosen_command(*parsed.front());
 }
 
-std::string unknown_command(const CLI::App& app, std::span<const std::string> words) {
-  const std::vector<std::string> names = subcommand_names(app);
-  if (names.empty() || words.empty() || words[0].starts_with('-')) return "";
-  const CLI::App* below = find_subcommand(app, words[0]);
-  return below == nullptr ? unknown_name("command", words[0], names)
-                          : unknown_command(*below, words.subspan(1));
-}
-
-std::string usage_error(const CLI::App& command, const CLI::ParseError& error) {
-  std::string message = error.what();
-  if (const std::vector<std::string> names = subcommand_names(command); !names.empty()) {
-    message = "expected a command: " + join(names);
-  } else if (const std::string unknown = unknown_flag(command); !unknown.empty()) {
-    message = unknown;
-  } else if (error.get_name() == "ExtrasError" && !command.remaining().empty()) {
-    // CLI11 lists the words backwards.
-    message = "not expected: " + excerpt(join(command.remaining(), " "));
-  } else if (const std::string hint = nearest_value(message); !hint.empty()) {
-    message += fmt::format(", did you mean '{}'?", hint);
+std::string synopsis(const CLI::App& command) {
+  std::string text = full_name(command);
+  text += subcommand_names(command).empty() ? " [OPTIONS]" : " COMMAND [OPTIONS]";
+  for (const CLI::Option* option : shown_options(command)) {
+    if (option->get_positional()) text += " " + argument_term(*option);
   }
-  return fmt::format("{}\nusage: {} (see --help)", message, synopsis(command));
+  return text;
 }
 
 }  // namespace mergewise

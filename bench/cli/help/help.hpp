@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Formats the help and the usage errors. python/mergewise_cli/command_line.py gives the Python
+// Formats the help. python/mergewise_cli/command_line.py gives the Python
 // commands the same look.
 #pragma once
 
-#include <span>
 #include <string>
 
 namespace CLI {
 class App;
-class ParseError;
 }  // namespace CLI
 
 namespace mergewise {
@@ -20,10 +18,7 @@ namespace mergewise {
 /// Returns the innermost command that the parser has reached.
 [[nodiscard]] const CLI::App& chosen_command(const CLI::App& app);
 
-/// Returns the message for an unknown command among `words`, or "" if there is none.
-[[nodiscard]] std::string unknown_command(const CLI::App& app, std::span<const std::string> words);
-
-/// Returns the message for a command line that does not parse, and a second line with the usage.
-[[nodiscard]] std::string usage_error(const CLI::App& command, const CLI::ParseError& error);
+/// Returns a text such as "mergewise run [OPTIONS] [CONFIG]".
+[[nodiscard]] std::string synopsis(const CLI::App& command);
 
 }  // namespace mergewise

@@ -39,6 +39,16 @@ void add_named_option(CLI::App& command, const char* flag, std::optional<Value>&
 std::string names_several_gpus(std::string text) {
   if (names_a_file(text)) return "";
   const std::string typed = excerpt(text);
+  constexpr std::size_t kLongestIndex = 2;  // A longer number is a name, such as 4090.
+  const bool is_index = !text.empty() &&
+                        text.find_first_not_of("0123456789,") == std::string::npos &&
+                        text.substr(0, text.find(',')).size() <= kLongestIndex;
+  if (is_index) {
+    return fmt::format(
+        "'{}' is a number, expected a kind of GPU such as a100: to measure your GPUs, use --device "
+        "cuda, and choose them with CUDA_VISIBLE_DEVICES",
+        typed);
+  }
   std::ranges::replace_if(
       text, [](char c) { return c == ';' || c == '+' || c == ' '; }, ',');
   if (text.find(',') == std::string::npos) return "";

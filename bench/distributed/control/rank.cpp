@@ -74,12 +74,14 @@ RankIdentity checked(RankIdentity identity, std::string_view rank_name,
 std::optional<RankIdentity> from_flags(const RankFlags& flags) {
   if (!flags.rank && !flags.world_size && !flags.local_rank) return std::nullopt;
   if (!flags.rank || !flags.world_size) {
-    throw InputError(fmt::format(
-        "{} is given without {}: a rank that is started by hand needs both --rank and --world-size",
-        flags.rank         ? "--rank"
-        : flags.world_size ? "--world-size"
-                           : "--local-rank",
-        flags.rank ? "--world-size" : "--rank"));
+    throw InputError(
+        fmt::format("{} is given without {}: a rank that is started by hand needs both --rank and "
+                    "--world-size, "
+                    "and --ranks N starts local ranks",
+                    flags.rank         ? "--rank"
+                    : flags.world_size ? "--world-size"
+                                       : "--local-rank",
+                    flags.rank ? "--world-size" : "--rank"));
   }
   return checked(
       {*flags.rank, *flags.world_size, flags.local_rank.value_or(*flags.rank), RankSource::kFlags},

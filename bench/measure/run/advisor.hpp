@@ -6,6 +6,7 @@
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_directory.hpp"
+#include "bench/screen/screen.hpp"
 
 #include <functional>
 #include <string>
@@ -25,8 +26,10 @@ struct Advisor {
   /// Writes the files that belong to the result's advice, and returns lines that name them. Throws
   /// BackendError.
   std::function<std::string(const Result&, const ResultDirectory&)> save_files;
-  /// Returns the result's advice for the terminal. The path is that of its file.
+  /// Returns the result's advice for the long form. The path is that of its file.
   std::function<std::string(const Result&, const std::filesystem::path&)> text;
+  /// Returns it for the screen, or nothing if the user has not asked for advice.
+  std::function<std::optional<ScreenAdvice>(const Result&)> for_screen;
 };
 
 }  // namespace mergewise

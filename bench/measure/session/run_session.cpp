@@ -8,14 +8,12 @@
 #include "bench/measure/session/resume_session.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/terminal/costs_text.hpp"
-#include "bench/measure/terminal/device_line.hpp"
 #include "bench/result/facts.hpp"
 #include "bench/result/result_directory.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/verdict/case_rows.hpp"
-#include "bench/verdict/run_text.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -43,21 +41,33 @@ std::unique_ptr<ResultWriter> start_result(const RunConfig& config, const Backen
   return std::make_unique<ResultWriter>(options.out, std::move(result));
 }
 
+std::string table_output(const Result& result, const ResultWriter& writer,
+                         const RunSettings& settings, const SessionOptions& options) {
+  const std::filesystem::path file = writer.file("result");
+  Screen screen = result_screen(result);
+  screen.paths.files = writer.files_text();
+  if (options.verbose) {
+    const std::string costs = costs_text(settings.config, settings.workloads, result, file);
+    return screen_text(screen, result_details(result, options.advisor.text(result, file), costs));
+  }
+  screen.advice = options.advisor.for_screen(result);
+  if (writer.saved()) screen.paths.long_form = report_argument(file);
+  return screen_text(screen);
+}
+
 ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
                   const SessionOptions& options) {
   const Result result = writer.snapshot();
+  const bool is_pooled_later = options.is_one_of_launches && result.complete &&
+                               has_measurements(result.cases) && writer.last_error().empty();
   if (options.format == "json") {
     fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
   } else if (is_row_format(options.format)) {
     fmt::print(options.is_one_of_launches ? stderr : standard_output(), "{}",
                case_rows(result.cases, result.verdict, options.format));
     fmt::print(stderr, "{}", writer.files_text());
-  } else {
-    const std::string costs =
-        costs_text(settings.config, settings.workloads, result, writer.file("result"));
-    fmt::print("{}{}",
-               result_text(result, options.advisor.text(result, writer.file("result")), costs),
-               writer.files_text());
+  } else if (!is_pooled_later || options.verbose) {
+    fmt::print("{}", table_output(result, writer, settings, options));
   }
   writer.check_saved();
   if (result.complete && all_jobs_skipped(result.cases)) {
@@ -98,10 +108,9 @@ void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHand
                  const SessionOptions& options) {
   std::string table;
   if (writer) {
-    const Result result = writer->snapshot();
-    table = device_line(result) + "\n" + run_tables(result.cases, result.verdict);
-    table += "\n" + run_summary(result.cases, result.verdict);
-    table += writer->files_text();
+    Screen screen = result_screen(writer->snapshot());
+    screen.paths.files = writer->files_text();
+    table = screen_text(screen);
   }
   shutdown.keep_table(control.broadcast(table),
                       options.format == "table" ? STDOUT_FILENO : STDERR_FILENO);

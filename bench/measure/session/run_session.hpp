@@ -40,7 +40,8 @@ struct SessionOptions {
   std::filesystem::path first_result{};  ///< of the first launch, if this is a later one
   JsonMember workload_sources{};         ///< the result's `setup.workloads`; null leaves it out
   JsonMember digests{};             ///< `scripts` and `plan_files` of its `setup`, if it has any
-  bool is_one_of_launches = false;  ///< Standard output then gets only the pooled rows of a table.
+  bool is_one_of_launches = false;  ///< Standard output then gets only the pooled table.
+  bool verbose = false;             ///< The table has its long form.
 };
 
 /// Returns ExitCode::kOk if every case is ok or skipped, and ExitCode::kRunFailed otherwise.

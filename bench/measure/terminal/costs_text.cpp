@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cmath>
 #include <set>
 
 namespace mergewise {
@@ -39,37 +38,6 @@ std::string calibrated_text(const Result& result) {
   return text;
 }
 
-// Names the case whose real kernels missed their given costs by the largest share of its step.
-std::string other_kernels_text(const RunConfig& config, const Result& result) {
-  std::string text;
-  double largest = 0.1;
-  for (const CaseRecord& record : result.cases) {
-    const auto& planned = record.compression;
-    if (!planned || planned->simulated || !record.summary || record.spans.empty() ||
-        std::ranges::count(result.calibrations, record.profile, &Calibration::profile) > 0)
-      continue;
-    const Profile& profile = result.profiles.at(record.profile);
-    Nanoseconds given = planned->planned_compress_ns + planned->planned_decompress_ns;
-    if (config.buffers == "copy")
-      given += profile.pack(planned->dense_bytes) + profile.unpack(planned->dense_bytes);
-    Nanoseconds took = 0;
-    for (const MeasuredSpan& span : record.spans) {
-      if (span.activity == "pack" || span.activity == "unpack") took += span.end - span.begin;
-    }
-    const double share = std::abs(given - took) / record.summary->median;
-    if (share <= largest || std::max(given, took) < 2 * std::min(given, took)) continue;
-    largest = share;
-    text = fmt::format(
-        "Note:   the real compressor {} took {} in a step of {}, but its given costs are {}, so "
-        "plans and predictions are off.{}\n",
-        record.compressor, human_time(took), record.strategy, human_time(given),
-        has_real_compute(result)
-            ? ""
-            : " To wait for the given costs, set `compute: {compressors: simulated}`.");
-  }
-  return text;
-}
-
 }  // namespace
 
 std::string costs_text(const RunConfig& config, const std::vector<LoadedWorkload>& workloads,
@@ -79,15 +47,13 @@ std::string costs_text(const RunConfig& config, const std::vector<LoadedWorkload
   };
   if (std::any_of(result.cases.begin(), result.cases.end(), untimed)) return "";
   if (!workloads.front().stored.empty())
-    return fmt::format("Costs:  those of {}, as are the plans\n", config.source.string()) +
-           other_kernels_text(config, result);
+    return fmt::format("Costs:  those of {}, as are the plans\n", config.source.string());
   std::string pinned;
   std::set<std::filesystem::path> named;
   for (const LoadedWorkload& job : workloads) {
     if (job.costs.all_reduce && named.insert(job.source.profile).second)
       pinned += fmt::format("Costs:  pinned by the profile {}\n", job.source.profile.string());
   }
-  if (!pinned.empty()) pinned += other_kernels_text(config, result);
   const std::string calibrated = calibrated_text(result);
   if (calibrated.empty()) return pinned;
   return pinned + calibrated +

@@ -3,8 +3,6 @@
 // collective library, so that times of CPUs are never taken for times of GPUs.
 #pragma once
 
-#include "bench/result/result.hpp"
-
 #include <nlohmann/json_fwd.hpp>
 
 #include <string>
@@ -13,8 +11,5 @@ namespace mergewise {
 
 /// `environment` is rank 0's environment record. On a GPU, an emulated link replaces NCCL.
 [[nodiscard]] std::string device_line(const nlohmann::json& environment, bool emulates_link);
-/// Also says if the result distrusts its times, or is too noisy to rank its plans. A second line
-/// says whether its compute and its link were real.
-[[nodiscard]] std::string device_line(const Result& result);
 
 }  // namespace mergewise

@@ -206,10 +206,32 @@ bool compared_too_few(const SettingAdvice& advice) {
   return advice.question.is_limited && leaves_a_gain(advice);
 }
 
-const char* no_change_text(bool is_limited, bool has_unsafe_gain) {
+const char* no_change_text(bool is_limited, bool has_unsafe_gain, UnadvisedGain other) {
+  if (other == UnadvisedGain::kDeferUpdates)
+    return is_limited || has_unsafe_gain
+               ? "Of the compared safe changes, only an experimental one pays"
+               : "Only an experimental change pays";
+  if (other == UnadvisedGain::kOtherRuntime)
+    return "Of the compared safe changes, only one that DDP cannot follow pays";
   if (is_limited)
     return has_unsafe_gain ? "No safe setting that was compared pays" : "No compared setting pays";
   return has_unsafe_gain ? "No safe change pays" : "Nothing is worth a change";
+}
+
+void write_keep_headline(SettingAdvice& advice) {
+  const Candidate& kept = advice.question.candidates[advice.question.baseline.value()];
+  const char* verb = kept.predicted ? "is predicted to take" : "takes";
+  advice.headline = fmt::format(
+      "{}: {} {} {}.",
+      no_change_text(compared_too_few(advice), !faster_but_unsafe(advice).empty(),
+                     advice.unadvised_gain),
+      advice.unadvised_gain == UnadvisedGain::kNone ? "the step" : "without it, the step", verb,
+      step_text(kept.step_ns, kept.predicted));
+}
+
+void admit_gain(SettingAdvice& advice, UnadvisedGain gain) {
+  advice.unadvised_gain = std::max(advice.unadvised_gain, gain);
+  if (advice.outcome == AdviceOutcome::kKeep) write_keep_headline(advice);
 }
 
 void keep_shown_candidates(SettingAdvice& advice) {

@@ -62,6 +62,9 @@ enum class AdviceOutcome {
   kDdp
 };
 
+/// A lossless gain that a table shows, but that no setting of DDP gives.
+enum class UnadvisedGain { kNone, kOtherRuntime, kDeferUpdates };
+
 /// The settings of FSDP for a model that gets no code. Each row has a setting's name, and the
 /// framework's key or call.
 struct FsdpSettingsTable {
@@ -81,6 +84,8 @@ struct SettingAdvice {
   std::string doubt{};
   std::string action{};
   std::string code{};
+  std::string requirements{};  ///< of that code; `notes` has them too
+  UnadvisedGain unadvised_gain = UnadvisedGain::kNone;
   FsdpSettingsTable fsdp_settings{};
   JsonMember job{};  ///< what a simulation took the user's job to be
 };
@@ -132,7 +137,14 @@ void show_candidate(SettingAdvice& advice, std::size_t index);
 [[nodiscard]] bool compared_too_few(const SettingAdvice& advice);
 
 /// Returns the clause for a job that keeps its setting, such as "Nothing is worth a change".
-[[nodiscard]] const char* no_change_text(bool is_limited, bool has_unsafe_gain);
+[[nodiscard]] const char* no_change_text(bool is_limited, bool has_unsafe_gain,
+                                         UnadvisedGain other);
+
+/// Writes the headline of a job that keeps its setting.
+void write_keep_headline(SettingAdvice& advice);
+
+/// Records such a gain, so that the headline does not deny it.
+void admit_gain(SettingAdvice& advice, UnadvisedGain gain);
 
 /// Drops the candidates that have no row, so that a result of many settings stays small.
 void keep_shown_candidates(SettingAdvice& advice);

@@ -48,7 +48,8 @@ std::filesystem::path plan_path(const json& candidate, const std::filesystem::pa
 
 }  // namespace
 
-std::string write_advice_files(const json& advice, const ResultDirectory& directory) {
+std::string write_advice_files(const json& advice, const ResultDirectory& directory,
+                               std::string_view plan_remark) {
   if (advice.is_null()) return "";
   json lists = json::array();
   std::set<std::filesystem::path> plans;
@@ -66,8 +67,9 @@ std::string write_advice_files(const json& advice, const ResultDirectory& direct
   }
   std::string lines;
   if (!plans.empty()) {
-    lines = fmt::format("Plan:   {}{}\n", plans.begin()->string(),
-                        plans.size() > 1 ? fmt::format(" and {} more", plans.size() - 1) : "");
+    lines = fmt::format("Plan:   {}{}{}\n", plans.begin()->string(),
+                        plans.size() > 1 ? fmt::format(" and {} more", plans.size() - 1) : "",
+                        plan_remark);
   }
   if (lists.empty()) return lines;
   const std::filesystem::path file = directory.file(kCapsFile);

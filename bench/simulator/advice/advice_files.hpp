@@ -9,6 +9,7 @@
 
 #include <filesystem>
 #include <string>
+#include <string_view>
 
 namespace mergewise {
 
@@ -16,9 +17,11 @@ namespace mergewise {
 inline constexpr const char* kCapsFile = "bucket_caps";
 
 /// Writes the files of the advised and the best lossless settings next to the result. Returns a
-/// line that names each file, or "" if there is none. Throws BackendError.
+/// line that names each file, or "" if there is none. `plan_remark` ends the plans' line. Throws
+/// BackendError.
 [[nodiscard]] std::string write_advice_files(const nlohmann::json& advice,
-                                             const ResultDirectory& directory);
+                                             const ResultDirectory& directory,
+                                             std::string_view plan_remark = "");
 
 /// The stored advice names a plan without its directory, since a result may be moved. This returns
 /// the advice with the paths of the plans beside `result_file`, or with the command that writes a

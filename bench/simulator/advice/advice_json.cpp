@@ -102,6 +102,8 @@ nlohmann::json setting_json(const SettingAdvice& advice) {
                      {"doubt", advice.doubt},
                      {"action", advice.action},
                      {"code", advice.code}};
+  if (!advice.requirements.empty() && !question.candidates.front().predicted)
+    out["requirements"] = advice.requirements;
   // Scripts that were written when the call could be advised look here for the other advice.
   if (advice.choice.advised && std::ranges::any_of(question.candidates, &Candidate::defers))
     out["without_defer_updates"] = *advice.choice.advised;
@@ -185,8 +187,14 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   const std::string unsafe = unsafe_gain_text(settings, std::max(lossless, lossy));
   count("A change pays in", changes);
   const bool is_limited = std::ranges::any_of(settings, compared_too_few);
+  const auto unadvised =
+      static_cast<std::size_t>(std::ranges::count_if(settings, [](const SettingAdvice& one) {
+        return one.outcome == AdviceOutcome::kKeep && one.unadvised_gain != UnadvisedGain::kNone;
+      }));
   if (changes == 0)
-    count(fmt::format("{} in", no_change_text(is_limited, !unsafe.empty())), compared - forced);
+    count(fmt::format("{} in", no_change_text(is_limited, !unsafe.empty(), UnadvisedGain::kNone)),
+          compared - forced - unadvised);
+  count("Only an experimental change, or one that DDP cannot follow, pays in", unadvised);
   if (!savings.empty()) {
     sentences.push_back(fmt::format("It {} {}.", predicted ? "is predicted to save" : "saves",
                                     join(savings, ", and ")));

@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <array>
 #include <sstream>
 
 namespace mergewise {
@@ -28,14 +29,6 @@ std::string paragraph(std::vector<std::string> sentences) {
   return join(wrap_words(join(sentences, " "), output_columns(), output_columns()), "\n") + "\n";
 }
 
-json shown_settings(const json& advice) {
-  json shown = json::array();
-  for (const json& setting : advice.at("settings")) {
-    if (!setting.contains("artificial")) shown.push_back(setting);
-  }
-  return shown;
-}
-
 // Returns the candidate whose index is under `key`, or null.
 const json* candidate_at(const json& setting, const char* key) {
   const json& index = setting.at(key);
@@ -48,6 +41,40 @@ double advised_saving(const json& setting) {
   return advised == nullptr || baseline == nullptr
              ? 0
              : saving(advised->at("step_ns"), baseline->at("step_ns"));
+}
+
+// Returns whether the times of the advised setting or of its baseline are distrusted.
+bool rests_on_distrusted_times(const json& setting) {
+  return std::ranges::any_of(std::array{"advised", "baseline"}, [&](const char* key) {
+    const json* candidate = candidate_at(setting, key);
+    return candidate != nullptr && !candidate->value("doubts", json::array()).empty();
+  });
+}
+
+// Nobody should change their training on the evidence of disturbed times. The notes have code too.
+json without_distrusted_code(json setting) {
+  if (!rests_on_distrusted_times(setting)) return setting;
+  if (!setting.at("code").get<std::string>().empty())
+    setting["action"] = "There is no code, because these times cannot be trusted.";
+  setting["code"] = "";
+  setting["notes"] = json::array();
+  return setting;
+}
+
+json shown_settings(const json& advice) {
+  json shown = json::array();
+  for (const json& setting : advice.at("settings")) {
+    if (!setting.contains("artificial")) shown.push_back(without_distrusted_code(setting));
+  }
+  return shown;
+}
+
+const json& setting_that_gains_most(const json& settings) {
+  const auto interest = [](const json& setting) {
+    return std::pair(advised_saving(setting), setting.at("outcome") == "undecided");
+  };
+  return *std::max_element(settings.begin(), settings.end(),
+                           [&](const json& a, const json& b) { return interest(a) < interest(b); });
 }
 
 std::string list_items(const std::vector<std::string>& sentences) {
@@ -122,6 +149,36 @@ std::string settings_table(const json& settings, AdviceLength length) {
 
 }  // namespace
 
+std::optional<ScreenAdvice> screen_advice(const json& advice) {
+  if (advice.is_null()) return std::nullopt;
+  const json settings = shown_settings(advice);
+  if (settings.empty()) return std::nullopt;
+  const json& setting = setting_that_gains_most(settings);
+  const std::string outcome = setting.at("outcome");
+  const std::string doubt = setting.at("doubt");
+  const bool has_distrusted_rival = outcome == "keep" && !doubt.empty();
+  if (rests_on_distrusted_times(setting) || has_distrusted_rival)
+    return ScreenAdvice{.sentence = "none, because these times cannot be trusted."};
+  const std::string action = setting.at("action");
+  ScreenAdvice made{.sentence = setting.at("headline"), .code = setting.at("code")};
+  if (outcome == "keep") {
+    made.sentence = action;
+  } else if (outcome != "buckets" && outcome != "compress") {
+    made.sentence += " " + action;
+  }
+  if (settings.size() > 1)
+    made.sentence =
+        fmt::format("For {}: {}", setting.at("title").get<std::string>(), made.sentence);
+  const json* advised = candidate_at(setting, "advised");
+  if (advised == nullptr) return made;
+  if (advised->at("lossy") == true)
+    made.conditions.emplace_back("Compression is lossy, so check your loss.");
+  made.conditions.push_back(setting.value("requirements", ""));
+  made.conditions.push_back(doubt);
+  std::erase(made.conditions, "");
+  return made;
+}
+
 std::string advice_text(const json& advice, AdviceLength length) {
   if (advice.is_null()) return "";
   const json settings = shown_settings(advice);
@@ -134,12 +191,7 @@ std::string advice_text(const json& advice, AdviceLength length) {
     return text;
   }
   if (settings.size() <= kMaxListedSettings) text = settings_table(settings, length);
-  const auto interest = [](const json& setting) {
-    return std::pair(advised_saving(setting), setting.at("outcome") == "undecided");
-  };
-  const json& largest =
-      *std::max_element(settings.begin(), settings.end(),
-                        [&](const json& a, const json& b) { return interest(a) < interest(b); });
+  const json& largest = setting_that_gains_most(settings);
   if (length == AdviceLength::kBrief) {
     if (advised_saving(largest) <= 0) return text;
     return text +

@@ -119,10 +119,7 @@ class DdpAdviceWriter {
   void write_keep() {
     advice_.outcome = AdviceOutcome::kKeep;
     const Candidate& kept = baseline();
-    advice_.headline = fmt::format(
-        "{}: the step {} {}.",
-        no_change_text(compared_too_few(advice_), !faster_but_unsafe(advice_).empty()),
-        kept.predicted ? "is predicted to take" : "takes", step_text(kept.step_ns, kept.predicted));
+    write_keep_headline(advice_);
     std::string reason = question_.sends ? why_buckets_stay() : "a single rank sends nothing";
     const auto saves_little = [&](std::size_t i) {
       return saving(all_[i].step_ns, kept.step_ns) < kMinLossyGain;
@@ -281,8 +278,9 @@ class DdpAdviceWriter {
 
   void write_notes() {
     std::vector<std::string>& notes = advice_.notes;
-    notes.insert(notes.begin(), {origin_note(), caps_requirements(advised().ddp(), training_),
-                                 lossless_note(), int8_note()});
+    advice_.requirements = caps_requirements(advised().ddp(), training_);
+    notes.insert(notes.begin(),
+                 {origin_note(), advice_.requirements, lossless_note(), int8_note()});
     std::erase(notes, "");
   }
 

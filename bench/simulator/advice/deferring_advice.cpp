@@ -116,6 +116,7 @@ void show_deferring(SettingAdvice& advice, Candidate candidate, const MergePlan&
   advice.notes.push_back(deferring_note(candidate, profile, gain));
   question.candidates.push_back(std::move(candidate));
   show_candidate(advice, question.candidates.size() - 1);
+  admit_gain(advice, UnadvisedGain::kDeferUpdates);
 }
 
 void show_predicted_deferring(SettingAdvice& advice, const Profile& profile, bool stores_plan) {

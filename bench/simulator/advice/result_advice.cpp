@@ -248,6 +248,18 @@ void show_measured_deferring(SettingAdvice& advice, const Result& result,
   show_deferring(advice, std::move(candidate), plan, profile, true);
 }
 
+// The run's table shows such a row, although it is no candidate.
+bool other_runtime_gains(const Question& question, std::span<const CaseRecord> cases) {
+  if (!question.baseline) return false;
+  const Candidate& baseline = question.candidates[*question.baseline];
+  return std::ranges::any_of(question.cases, [&](std::size_t i) {
+    const CaseRecord& record = cases[i];
+    return is_timed(record) && is_unswept(record) && !is_settable(record) &&
+           record.compressor == baseline.compressor() &&
+           compare_pair(cases, {i}, baseline.cases).ordering == Ordering::kFaster;
+  });
+}
+
 // A case that the run never reached has no plan yet, so it may have any.
 std::vector<std::size_t> missing_cases(const Question& question,
                                        std::span<const CaseRecord> cases) {
@@ -306,6 +318,8 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
         "By our estimate, this batch does not fit into the GPU's memory in a training with Adam "
         "and without checkpointing.");
   }
+  if (other_runtime_gains(advice.question, result.cases))
+    admit_gain(advice, UnadvisedGain::kOtherRuntime);
   note_missing_comparison(advice, result.cases, request);
   show_measured_deferring(advice, result, rows);
   return advice;

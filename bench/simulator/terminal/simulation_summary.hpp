@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/result/result.hpp"
+#include "bench/screen/screen.hpp"
 
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@ namespace mergewise {
 
 /// Returns the advice. With `all`, or without advice, the strategies' ranking or summary precedes
 /// it. The rankings of clusters take the place of both, or follow them with `all`.
-[[nodiscard]] std::string simulation_text(const Result& result, bool all);
+[[nodiscard]] std::string simulation_text(const Result& result, bool all,
+                                          const ScreenPaths& paths = {});
 
 }  // namespace mergewise

@@ -96,11 +96,12 @@ def test_a_slowed_link_ranks_as_a_slow_network_would(run, repeat, model):
 def test_compute_that_nccl_slows_down_stands_beside_the_hidden_share(run, machine, slower):
     """A slowed link's two SMs hardly matter, so NCCL's own kernels last for the whole transfer here."""
     output, result = run(
-        2, "h100", "standard", *ONE_JOB, "--strategy", "ddp,single", HOLLOW_SLOWER=slower, HOLLOW_AS_NETWORK="1"
+        2, "h100", "standard", *ONE_JOB, "--strategy", "ddp,single", "-v", HOLLOW_SLOWER=slower, HOLLOW_AS_NETWORK="1"
     )
     overlapped, alone = (row["compute_slowdown"] for row in result["verdict"]["rows"])
     assert overlapped > 0.02 and alone == pytest.approx(0, abs=0.005)
     assert output.count(" % (compute +") == 1 and "(compute\N{NO-BREAK SPACE}+" in machine.page()
+    assert "In ddp, the compute took up to " in output
 
 
 def test_calibrate_saves_how_long_collectives_queue_behind_layers(version, machine):

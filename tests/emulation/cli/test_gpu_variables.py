@@ -27,7 +27,7 @@ def test_every_command_names_blocking_launches(machine, command, status):
 
 def test_a_variable_that_a_training_may_have_gets_a_warning(machine):
     output = machine.run(ranks=[2], CUDA_DEVICE_MAX_CONNECTIONS="1", CUDA_LAUNCH_BLOCKING="0")
-    assert output.count("Warning: CUDA_DEVICE_MAX_CONNECTIONS=1") == 1 and "BLOCKING" not in output
+    assert output.partition("\nWarnings:\n")[2].count("CUDA_DEVICE_MAX_CONNECTIONS=1") == 1 and "BLOCKING" not in output
 
 
 @pytest.mark.parametrize(

@@ -43,7 +43,8 @@ def test_recommend_offers_idle_gpus(machine):
 
 def test_recommend_runs_gemms_and_nccl_but_advises_nothing_from_emulated_times(machine):
     said = machine.call(machine.program, *RECOMMEND, "--device", "cuda", PTX_CALLS=".", PTX_RACES="0")
-    assert re.match(ON_GPUS + r" 2\.\d+\.\d+\n\n", said) and "\nNo verdict and no plan: emulated GPUs" in said
+    assert re.match(ON_GPUS + r" 2\.\d+\.\d+\n", said) and "\nAdvice: none, and no plan." in said
+    assert "emulated GPUs" in said and "Verdict" not in said
     assert {(1, "cublasGemmEx")} <= machine.calls(1) and ("wfbp", "none") in machine.verified()
     assert "recommendation" not in machine.result()
     assert not {"plan.json", "profile.json"} & {file.name for file in machine.directory.iterdir()}

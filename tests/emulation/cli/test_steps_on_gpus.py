@@ -46,7 +46,9 @@ def test_each_stage_of_a_compressor_is_a_benchmark_under_the_compressors_name(ma
     code, document, errors = output_of(machine, program, f"--benchmark_filter={pattern}", "--benchmark_format=json")
     assert code == 0, errors
     rows = {tuple(row["name"].split("/")[::3]): row for row in document["benchmarks"]}
-    assert set(rows) == {("int8", "reduce")} | {(name, s) for name in ("int8", "topk") for s in ("compress", "decompress")}
+    assert set(rows) == {("int8", "reduce")} | {
+        (name, s) for name in ("int8", "topk") for s in ("compress", "decompress")
+    }
     for (_, stage), row in rows.items():
         assert row["iterations"] == 1 and row[f"{stage} of copy"] > 0
         assert row["bytes_per_second"] == pytest.approx(row[f"{stage} bytes/s"])

@@ -44,7 +44,7 @@ def convnet(machine: Any, first: dict[str, Any] | None = WINDOW) -> list[dict[st
 
 def test_mixed_precision_runs_cudnn_in_bf16_also_in_a_graph(machine: Any) -> None:
     said = machine.run(
-        workloads=convnet(machine), compute=MIXED, graphs=True, ranks=[2], PTX_CALLS=".", PTX_NCCL_VERSION="22809"
+        "-v", workloads=convnet(machine), compute=MIXED, graphs=True, ranks=[2], PTX_CALLS=".", PTX_NCCL_VERSION="22809"
     )
     assert "The layers ran in bf16, and 2 of 2 convolutions with cuDNN." in said
     # The only GEMM is the load beside which the collectives are calibrated.
@@ -77,7 +77,7 @@ def test_mixed_precision_runs_cudnn_in_bf16_also_in_a_graph(machine: Any) -> Non
 def test_the_result_counts_the_convolutions_that_stay_gemms(
     machine: Any, first: dict[str, Any] | None, keys: dict[str, Any], gemm: int, reason: str
 ) -> None:
-    said = machine.run(workloads=convnet(machine, first), **{"compute": MIXED} | keys)
+    said = machine.run("-v", workloads=convnet(machine, first), **{"compute": MIXED} | keys)
     compute = machine.result()["cases"][0]["compute"]
     assert (compute["cudnn_convolutions"], compute["gemm_convolutions"]) == (2 - gemm, gemm)
     assert compute["gemm_reason"].endswith(reason) and f"{gemm} of 2 convolutions as GEMMs" in said
@@ -88,7 +88,7 @@ def test_recorded_shapes_run_without_the_gradients_of_frozen_layers(machine: Any
     shapes = json.loads((Path(__file__).parents[2] / "golden/shapes/partly_frozen.json").read_text())
     shapes["layers"][1].update(frozen=frozen, first=not frozen)
     (machine.directory / "net.yaml").write_text(json.dumps(shapes))
-    said = machine.run(workloads=[{"model": "net.yaml", "batch": 3}], compute=MIXED, ranks=[2], PTX_CALLS=".")
+    said = machine.run("-v", workloads=[{"model": "net.yaml", "batch": 3}], compute=MIXED, ranks=[2], PTX_CALLS=".")
     calls = {name.split()[0] for _, name in machine.calls(1)}
     assert "3 of 3 convolutions with cuDNN" in said and machine.verified()
     assert any(name.startswith("cublasGemm") for name in calls)

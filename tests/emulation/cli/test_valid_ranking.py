@@ -165,7 +165,9 @@ def test_a_transposed_convolution_swaps_the_roles_of_cudnn(machine: Any) -> None
                 }
             )
         )
-        return machine.run(workloads=[{"file": "model.yaml"}], compute=GEMM, ranks=[1], status=status, PTX_CALLS=".")
+        return machine.run(
+            "-v", workloads=[{"file": "model.yaml"}], compute=GEMM, ranks=[1], status=status, PTX_CALLS="."
+        )
 
     run(convolution=geometry)
     roles = {name.split()[0] for _, name in machine.calls(0) if name.startswith("cudnnConvolution")}

@@ -137,7 +137,7 @@ def one_job(ratios, model="bert_base", **link):
 
 
 def test_a_link_that_follows_the_batch_is_sped_up_and_repeated_so(machine):
-    output = machine.run(**one_job([1, 2], follows_batch=True))
+    output = machine.run("-v", **one_job([1, 2], follows_batch=True))
     assert "link sped up" in output and "link sped up" in machine.page() and "DistributedDataParallel(" not in output
     first = machine.result()
     for case in first["cases"]:
@@ -163,7 +163,7 @@ def test_a_link_that_follows_the_batch_is_sped_up_and_repeated_so(machine):
 @pytest.mark.parametrize(("gbps", "fits"), [(4, False), (40, True)])
 def test_a_batch_that_fits_no_training_gets_no_code(machine, gbps, fits):
     keys = {"min_backward": "1ms", "strategies": ["ddp", "robust"]}
-    output = machine.run(**one_job(1, "inception_v3", gbps=gbps) | keys)
+    output = machine.run("-v", **one_job(1, "inception_v3", gbps=gbps) | keys)
     result = machine.result()
     assert all(("too_large_to_train" in case["flags"]) != fits for case in result["cases"])
     simulated = machine.call(

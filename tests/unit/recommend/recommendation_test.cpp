@@ -20,7 +20,6 @@ using ::testing::AllOf;
 using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using ::testing::Not;
 
 constexpr std::size_t kBlock = 5;
 const RecommendationFiles kFiles{"out/plan.json", "out/profile.json", "out/result.json"};
@@ -57,6 +56,12 @@ Recommendation of(const std::vector<CaseRecord>& cases, std::optional<std::size_
   return recommend(cases, decide_verdict(cases), false, advised);
 }
 
+// Returns the sentence of the JSON, and what the terminal says about the plan.
+std::string words_of(const Recommendation& found) {
+  return recommendation_json(found, kFiles)["text"].get<std::string>() + "\n" +
+         plan_line(found, kFiles) + plan_uses_text(found, kFiles);
+}
+
 TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
   const auto found = of(
       {measured("wfbp", 100e6), measured("ddp", 92e6, 0.002, {1, 3}), measured("single", 95e6)}, 1);
@@ -65,11 +70,12 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
   EXPECT_LT(found.saved->interval.low, 0.08);
   EXPECT_GT(found.saved->interval.high, 0.08);
   EXPECT_EQ(found.measured[0].strategy, "ddp");
-  EXPECT_THAT(recommendation_text(found, kFiles),
+  EXPECT_THAT(words_of(found),
               AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 ms (8.0 to 8.1 ms)"),
-                    HasSubstr("(92.0 ms instead of 100.0 ms)"), HasSubstr("Runner-up: single"),
-                    HasSubstr("the difference is significant"), HasSubstr("out/plan.json"),
+                    HasSubstr("(92.0 ms instead of 100.0 ms)"), HasSubstr("out/plan.json"),
                     HasSubstr("--strategy ddp --export horovod")));
+  EXPECT_EQ(found.measured[1].strategy, "single");
+  EXPECT_TRUE(found.runner_up_slower->matters());
 }
 
 TEST(Recommendation, GivesDdpsListAsJson) {
@@ -82,10 +88,10 @@ TEST(Recommendation, DoesNotMergeWhereThatLoses) {
   const auto found = of({measured("wfbp", 100e6), measured("single", 112e6, 0.002, {3})}, 0);
   EXPECT_EQ(found.verdict, Verdict::kDoNotMerge);
   EXPECT_NEAR(found.saved->part, -0.12, 0.001);
-  EXPECT_THAT(recommendation_text(found, kFiles),
+  EXPECT_THAT(words_of(found),
               AllOf(HasSubstr("do not merge: sending every tensor alone is the fastest; merging as "
                               "single (one bucket) loses 12.0 ms (11."),
-                    HasSubstr("those of wfbp")));
+                    HasSubstr("the buckets of wfbp)")));
 }
 
 TEST(Recommendation, SaysThatADifferenceWithinNoiseIsNone) {
@@ -93,7 +99,7 @@ TEST(Recommendation, SaysThatADifferenceWithinNoiseIsNone) {
     const auto found = of({measured("wfbp", 100e6, 0.2), measured("ddp", merged, 0.2, {1, 3})});
     EXPECT_EQ(found.verdict, Verdict::kNoDifference) << merged;
     EXPECT_FALSE(found.saved->distinguishable());
-    EXPECT_THAT(recommendation_text(found, kFiles),
+    EXPECT_THAT(words_of(found),
                 AllOf(HasSubstr("undecided: merging as ddp"), HasSubstr("within the noise")));
   }
 }
@@ -104,7 +110,7 @@ TEST(Recommendation, SaysThatLessThanOnePercentIsNoDifferenceHoweverSure) {
         of({measured("wfbp", 100e6, 0.0001), measured("ddp", merged, 0.0001, {1, 3})});
     EXPECT_EQ(found.verdict, Verdict::kNoDifference) << merged;
     EXPECT_TRUE(found.saved->distinguishable());
-    EXPECT_THAT(recommendation_text(found, kFiles), HasSubstr("which is below 1 %"));
+    EXPECT_THAT(words_of(found), HasSubstr("which is below 1 %"));
   }
 }
 
@@ -116,8 +122,7 @@ TEST(Recommendation, OfATieTheFirstStrategyWins) {
       of({measured("wfbp", 100e6), measured("ddp", 90e6), measured("optimal", 90e6)});
   EXPECT_EQ(merged.measured[0].strategy, "ddp");
   EXPECT_FALSE(merged.runner_up_slower->distinguishable());
-  EXPECT_THAT(recommendation_text(merged, kFiles),
-              HasSubstr("the difference is below 1 % or within the noise"));
+  EXPECT_FALSE(merged.runner_up_slower->matters());
 }
 
 TEST(Recommendation, MakesNoDifferenceWhereAllPlansAreTheSame) {
@@ -125,7 +130,7 @@ TEST(Recommendation, MakesNoDifferenceWhereAllPlansAreTheSame) {
   other.status = CaseStatus::kSkipped;
   const auto found = of({measured("wfbp", 100e6), other});
   EXPECT_EQ(found.verdict, Verdict::kNoDifference);
-  EXPECT_THAT(recommendation_text(found, kFiles), HasSubstr("every strategy makes the same plan"));
+  EXPECT_THAT(words_of(found), HasSubstr("every strategy makes the same plan"));
 }
 
 TEST(Recommendation, HasNoVerdictWithoutBothSides) {
@@ -134,8 +139,8 @@ TEST(Recommendation, HasNoVerdictWithoutBothSides) {
   EXPECT_EQ(of({}).verdict, Verdict::kUnknown);
   const auto found = of({measured("wfbp", 90e6), failed("ddp")});
   EXPECT_EQ(found.verdict, Verdict::kUnknown);
-  EXPECT_THAT(recommendation_text(found, kFiles),
-              AllOf(HasSubstr("no verdict"), HasSubstr("ddp: failed: element 3 is wrong")));
+  EXPECT_THAT(words_of(found), HasSubstr("no verdict"));
+  EXPECT_EQ(recommendation_json(found, kFiles)["plans"][1]["reason"], "element 3 is wrong");
 }
 
 TEST(Recommendation, HasTheVerdictOfTheResult) {
@@ -163,20 +168,20 @@ TEST(Recommendation, SaysHowFarThePredictionsWereOff) {
   best.predicted_ns = 81e6;
   CaseRecord alone = measured("wfbp", 100e6);
   alone.predicted_ns = 125e6;
-  EXPECT_THAT(recommendation_text(of({alone, best}), kFiles),
-              HasSubstr("81.0 ms for ddp (-10.0 %); off by at most 25.0 % over the 2 plans"));
+  const auto json = recommendation_json(of({alone, best}), kFiles);
+  EXPECT_NEAR(json["plans"][0]["prediction_error"].get<double>(), -0.1, 0.001);
+  EXPECT_NEAR(json["largest_prediction_error"].get<double>(), 0.25, 0.001);
 }
 
 TEST(Recommendation, IsNotToBeTrustedForAClusterWithFlags) {
   CaseRecord alone = measured("wfbp", 100e6);
-  EXPECT_THAT(recommendation_text(of({alone, measured("ddp", 90e6)}), kFiles),
-              Not(HasSubstr("Not to be trusted")));
+  EXPECT_EQ(recommendation_json(of({alone, measured("ddp", 90e6)}), kFiles)["trust_for_a_cluster"],
+            true);
   for (const std::string flag : {"oversubscribed", "link_emulated", "few_samples"}) {
     alone.flags = {flag};
     const auto found = of({alone, measured("ddp", 90e6)});
     EXPECT_THAT(found.flags, ElementsAre(flag));
-    EXPECT_THAT(recommendation_text(found, kFiles),
-                AllOf(HasSubstr("may not hold on your cluster"), HasSubstr(flag)));
+    EXPECT_EQ(recommendation_json(found, kFiles)["trust_for_a_cluster"], false);
   }
   const std::vector cases{alone, measured("ddp", 90e6)};
   const auto local = recommend(cases, decide_verdict(cases), true, 1);
@@ -189,9 +194,8 @@ TEST(Recommendation, NamesThePlanToApplyWhereTheFastestIsTooMuchForFrameworks) {
   both.plan.groups.push_back({0, 3, Collective::kAllGather, BeforeForward{}});
   EXPECT_FALSE(is_plain(both.plan));
   const auto found = of({measured("wfbp", 100e6), both, measured("optimal", 85e6)}, 2);
-  EXPECT_THAT(recommendation_text(found, kFiles),
-              AllOf(HasSubstr("merge as dear: one bucket"), HasSubstr("dear does more"),
-                    HasSubstr("those of optimal (85.0 ms)"),
+  EXPECT_THAT(words_of(found),
+              AllOf(HasSubstr("merge as dear: one bucket"), HasSubstr("the buckets of optimal)"),
                     HasSubstr("--strategy optimal --export horovod")));
   EXPECT_EQ(found.advised->strategy, "optimal");
 }
@@ -215,9 +219,8 @@ TEST(Recommendation, AdvisesMoreTimeWhereABetterPlanWasNotReached) {
       of({measured("wfbp", 100e6), measured("ddp", 120e6, 0.002, {1, 3}), unreached});
   EXPECT_EQ(found.verdict, Verdict::kUnknown);
   EXPECT_EQ(found.advised->strategy, "optimal");
-  EXPECT_THAT(recommendation_text(found, kFiles),
-              AllOf(HasSubstr("the plan of optimal, which is not proven"), HasSubstr("more time"),
-                    Not(HasSubstr("merging off"))));
+  EXPECT_THAT(words_of(found), HasSubstr("the buckets of optimal, not proven"));
+  EXPECT_EQ(recommendation_json(found, kFiles)["needs_more_time"], true);
   unreached.predicted_ns = 150e6;
   EXPECT_FALSE(of({measured("wfbp", 100e6), unreached}).missed);
 }

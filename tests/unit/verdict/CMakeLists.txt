@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_test(unit_verdict
-  SOURCES closing_list_test.cpp headline_test.cpp job_tables_test.cpp scores_test.cpp sweep_table_test.cpp
-  DEPENDS mergewise::verdict
+  SOURCES headline_test.cpp job_tables_test.cpp scores_test.cpp screen_test.cpp sweep_table_test.cpp
+  DEPENDS mergewise::screen
   LABELS unit)

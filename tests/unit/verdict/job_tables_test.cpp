@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "bench/result/trust.hpp"
 #include "tests/support/ranking_text.hpp"
 
 #include <gmock/gmock.h>
@@ -74,45 +75,50 @@ CaseRecord flagged_case(std::size_t samples, const char* stopped, std::vector<st
   return record;
 }
 
+std::string distrust_of(const std::vector<CaseRecord>& cases) {
+  return warning_on(cases, Warning::kDistrusted);
+}
+
 TEST(Ranking, SaysAtTheEndWhatDisturbedARunAndWhatToDo) {
   EXPECT_THAT(
-      summary_of_run({flagged_case(2, "budget", {"few_samples", "machine_bound", "unstable"}),
-                      flagged_case(4, "budget", {"few_samples"}), flagged_case(10, "target", {})}),
+      distrust_of({flagged_case(2, "budget", {"few_samples", "machine_bound", "unstable"}),
+                   flagged_case(4, "budget", {"few_samples"}), flagged_case(10, "target", {})}),
       testing::EndsWith(
-          "Do not trust the times of `ddp cap_bytes=1` and `ddp cap_bytes=1`: 2 of 3 cases "
+          "Do not trust the times marked \"!\": 2 of 3 cases "
           "got only 2 to 4 samples, "
           "1 measured this "
           "machine instead of the emulated link and 1 did not settle during warm-up, so run "
-          "again on an idle machine with a larger --budget, or emulate a slower link.\n"
-          "\n"));
+          "again on an idle machine with a larger --budget, or emulate a slower link."));
 }
 
 TEST(Ranking, AdvisesOnlyWhatHelpsAgainstTheDisturbance) {
-  EXPECT_THAT(summary_of_run({flagged_case(1, "max", {"few_samples"})}),
+  EXPECT_THAT(distrust_of({flagged_case(1, "max", {"few_samples"})}),
               HasSubstr("got only 1 sample, so run again on an idle machine with --samples "
-                        "10 or more.\n"));
-  EXPECT_THAT(summary_of_run({flagged_case(50, "max", {"unstable"})}),
-              HasSubstr("during warm-up, so run again on an idle machine.\n"));
-  EXPECT_THAT(summary_of_run({flagged_case(20, "budget", {"machine_bound"})}),
-              HasSubstr("so run again on an idle machine, or emulate a slower link.\n"));
+                        "10 or more."));
+  EXPECT_THAT(distrust_of({flagged_case(50, "max", {"unstable"})}),
+              HasSubstr("during warm-up, so run again on an idle machine."));
+  EXPECT_THAT(distrust_of({flagged_case(20, "budget", {"machine_bound"})}),
+              HasSubstr("so run again on an idle machine, or emulate a slower link."));
 }
 
 TEST(Ranking, HasNoSuchSentenceAfterAHealthyTable) {
   const CaseRecord healthy = flagged_case(10, "target", {"link_emulated", "oversubscribed"});
-  EXPECT_THAT(summary_of_run({healthy}), Not(HasSubstr("Do not trust")));
+  EXPECT_THAT(distrust_of({healthy}), Not(HasSubstr("Do not trust")));
   CaseRecord other = flagged_case(2, "budget", {"few_samples"});
   other.workload = "other";
   EXPECT_THAT(ranking({healthy, other}), Not(HasSubstr("Do not trust")));
-  EXPECT_THAT(summary_of_run({healthy, other}),
+  EXPECT_THAT(distrust_of({healthy, other}), HasSubstr("1 of 2 cases"));
+  const std::vector both{healthy, other};
+  EXPECT_THAT(distrust_text(both, decide_verdict(both)),
               HasSubstr("Do not trust the time of `ddp cap_bytes=1` on other: 1 of 2"));
 }
 
 TEST(Ranking, DoubtsNoTimesThatItDoesNotShow) {
-  EXPECT_THAT(summary_of_run({flagged_case(2, "max", {"pretended", "few_samples"})}),
+  EXPECT_THAT(distrust_of({flagged_case(2, "max", {"pretended", "few_samples"})}),
               Not(HasSubstr("Do not trust")));
   CaseRecord unmeasured = flagged_case(2, "", {"unstable"});
   unmeasured.summary.reset();
-  EXPECT_THAT(summary_of_run({unmeasured}), Not(HasSubstr("Do not trust")));
+  EXPECT_THAT(distrust_of({unmeasured}), Not(HasSubstr("Do not trust")));
 }
 
 }  // namespace

@@ -47,8 +47,8 @@ TEST_F(StrategyScores, OfARatioLeaveOutAJobThatMissesItByOverATenth) {
   EXPECT_NEAR(score_of(scores[1], "optimal").value, -0.1, 1e-9);
   EXPECT_THAT(summary_of_run(cases),
               ::testing::AllOf(::testing::ContainsRegex("ratio +2 +2.34 +1.70"),
-                               ::testing::HasSubstr("ratio 2 (1 of 3 jobs)"),
-                               ::testing::HasSubstr("2.34)")));
+                               ::testing::HasSubstr("ratio 2 (1 of 3 jobs)")));
+  EXPECT_THAT(warning_on(cases, Warning::kMissedRatio), ::testing::HasSubstr("2.34)"));
 }
 
 TEST_F(StrategyScores, HaveASlowdownOfOverTwoPercentBesideTheHiddenShare) {
@@ -62,6 +62,8 @@ TEST_F(StrategyScores, HaveASlowdownOfOverTwoPercentBesideTheHiddenShare) {
     EXPECT_THAT(text, ::testing::HasSubstr("80 % (compute +6.0 %)"));
     EXPECT_THAT(text, ::testing::Not(::testing::HasSubstr("50 % (compute")));
   }
+  EXPECT_THAT(warning_on(cases, Warning::kSlowerCompute),
+              ::testing::ContainsRegex("^In wfbp on small and wfbp on large, .* 6.0 % longer"));
 }
 
 TEST_F(StrategyScores, AreGeometricMeansOverAllJobsAndForEachRatio) {
@@ -94,7 +96,7 @@ TEST_F(StrategyScores, LeaveOutStrategiesWithoutACaseAndThenJobsThatLackAnother)
   const Scores scores = decide_verdict(cases).scores.at(0);
   EXPECT_THAT(scores.rankings, testing::ElementsAre(0, 2));
   EXPECT_NEAR(score_of(scores, "optimal").value, -0.2, 1e-9);
-  EXPECT_THAT(summary_of_run(cases),
+  EXPECT_THAT(warning_on(cases, Warning::kLeftOutOfScore),
               testing::HasSubstr("leaves out omgs, with no time in any job, and b, where"));
 }
 
@@ -197,14 +199,14 @@ TEST_F(StrategyScores, OfTheStandardJobsFitOneScreenWithTheirWarning) {
     }
   }
   set_terminal_columns(100);
-  const std::string text = summary_of_run(cases);
-  const std::string all = ranking(cases) + text;
+  const std::string text = screen_text(screen_of(cases));
   set_terminal_columns(std::nullopt);
-  // Each strategy has a row in both tables. The paths of the files take four more lines.
+  // Each job and each strategy has one row.
   EXPECT_LE(std::ranges::count(text, '\n'), 2 * 12 + 16) << text;
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 100U) << line;
   EXPECT_THAT(text, testing::HasSubstr("Do not trust"));
+  const std::string all = ranking(cases) + summary_of_run(cases) + text;
   EXPECT_EQ(all.find("Do not trust"), all.rfind("Do not trust"));
 }
 

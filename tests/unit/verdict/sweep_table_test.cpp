@@ -33,21 +33,23 @@ std::vector<CaseRecord> swept_records(int ranks) {
 TEST(SweepTable, NamesTheBestOfTheSettingsThatTookEffectAndItsTies) {
   const std::string text = ranking(swept_records(4));
   EXPECT_THAT(text, testing::ContainsRegex("max_ctas=4 +\\+2.0 % +18.00 +105.00 "));
-  EXPECT_THAT(text,
-              testing::HasSubstr("Best total: max_ctas=4; it cannot be told from max_ctas=8.\n"));
+  EXPECT_EQ(screen_of(swept_records(4)).verdict.entries.back().finding,
+            "Best total: max_ctas=4; it cannot be told from max_ctas=8.");
   EXPECT_THAT(text, testing::HasSubstr("not used because of a test"));
 }
 
 TEST(SweepTable, NamesNoBestSettingFromTooFewSamples) {
   std::vector<CaseRecord> records = swept_records(4);
   for (CaseRecord& record : records) record.summary->count = 2;
-  EXPECT_THAT(ranking(records), testing::HasSubstr("too few samples to name a best setting"));
+  EXPECT_THAT(screen_text(screen_of(records)),
+              testing::HasSubstr("too few samples to name a best setting"));
 }
 
 TEST(SweepTable, ShowsOnlyTheSlowdownOfOneGpu) {
   const std::string text = ranking(swept_records(1));
   EXPECT_THAT(text, testing::ContainsRegex("max_ctas=4 +\\+2.0 %\n"));
-  EXPECT_THAT(text, testing::Not(testing::ContainsRegex("Best total|transfer|105")));
+  EXPECT_THAT(text, testing::Not(testing::ContainsRegex("transfer|105")));
+  EXPECT_THAT(screen_text(screen_of(swept_records(1))), testing::Not(testing::HasSubstr("Best")));
 }
 
 }  // namespace

@@ -62,10 +62,10 @@ TEST(Records, APlanAndItsPredictionStandInTheRecord) {
 TEST(Records, SayWhenTheComputeIsFarBelowEagerPyTorch) {
   OneSet set = two_strategies();
   set.planned.costs.compute = GpuCompute{"bf16", 0, 0, "", 4e6};
-  EXPECT_THAT(ranking(set.records().cases(measured(set, 4e6))), Not(HasSubstr("eager")));
+  EXPECT_EQ(warning_on(set.records().cases(measured(set, 4e6)), Warning::kFasterThanEager), "");
   set.planned.costs.compute->eager_ns = 9e6;
-  EXPECT_THAT(ranking(set.records().cases(measured(set, 4e6))),
-              HasSubstr("the compute takes 3.0 ms, but about 9.0 ms under eager PyTorch"));
+  EXPECT_THAT(warning_on(set.records().cases(measured(set, 4e6)), Warning::kFasterThanEager),
+              HasSubstr("takes 3.0 ms here, but about 9.0 ms in eager PyTorch"));
 }
 
 TEST(Records, ARecordSaysWhetherItsStrategyMayBeatTheOptimum) {
@@ -114,7 +114,7 @@ TEST(Records, AHostThatNeedsMostOfTheStepIsFlaggedWithARemedy) {
   const auto records = set.records().cases(benchmark);
   EXPECT_THAT(records[0].flags, Contains("host_bound"));
   EXPECT_THAT(records[1].flags, Not(Contains("host_bound")));
-  EXPECT_THAT(ranking(records), testing::HasSubstr("larger batch"));
+  EXPECT_THAT(warning_on(records, Warning::kHostBound), testing::HasSubstr("larger batch"));
 }
 
 TEST(Records, MachineBoundNeedsOverrunsThatCostFivePercentWhateverWasPredicted) {

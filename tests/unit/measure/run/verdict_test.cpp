@@ -69,8 +69,8 @@ TEST(Verdicts, DistrustIsStoredForEachCaseAndForTheRun) {
   EXPECT_EQ(document["cases"][0]["trust"]["level"], "trusted");
   EXPECT_EQ(document["cases"][1]["trust"]["causes"], nlohmann::json({"machine_bound"}));
   EXPECT_EQ(document["trust"]["level"], "distrusted");
-  EXPECT_THAT(summary_of_run(cases),
-              testing::HasSubstr(document["trust"]["text"].get<std::string>()));
+  EXPECT_THAT(warning_on(cases, Warning::kDistrusted),
+              testing::HasSubstr(document["trust"]["remedy"].get<std::string>()));
   EXPECT_THAT(advice_with(cases).action,
               testing::HasSubstr("default: no other buckets are measurably faster."));
 }

@@ -5,6 +5,7 @@
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
+#include "bench/cli/run/run_advisor.hpp"
 #include "bench/measure/session/run_session.hpp"
 #include "bench/settings/framework.hpp"
 
@@ -33,6 +34,7 @@ struct RunArguments {
   bool report = true;
   bool resume = false;
   bool dry_run = false;
+  bool verbose = false;
 };
 
 struct ResolvedRun {
@@ -41,6 +43,7 @@ struct ResolvedRun {
   const int ranks;  ///< how many are started
   const NetworkOptions network;
   const SessionOptions options;
+  const JobOwner owner;
 };
 
 /// Prints its notes once for the whole job. Throws InputError or UnsupportedError.

@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/launches.hpp"
+#include "bench/cli/run/launches.hpp"
 
 #include "bench/cli/options/report_option.hpp"
 #include "bench/config/node.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/text.hpp"
+#include "bench/measure/session/result_text.hpp"
+#include "bench/measure/terminal/run_conditions.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_directory.hpp"
+#include "bench/screen/measured_screen.hpp"
+#include "bench/simulator/stored_result.hpp"
 #include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/pooled_launches.hpp"
+#include "bench/verdict/run_text.hpp"
 #include "bench/verdict/stored_launch.hpp"
 
 #include <fmt/format.h>
@@ -27,11 +32,29 @@ std::string launches_json(const PooledLaunches& pooled) {
   return pooled.document->dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 
-void print_pooled(const PooledLaunches& pooled, const std::string& format) {
+std::string pooled_table(const PooledLaunches& pooled, bool verbose, const ScreenPaths& paths) {
+  const Result first = finished_result(pooled.first_result);
+  const StepEvidence evidence(
+      std::vector<std::span<const CaseRecord>>(pooled.cases.begin(), pooled.cases.end()));
+  Screen screen = measured_screen(first, evidence, pooled.verdict, SkippedCases::kShown);
+  screen.conditions = run_conditions(first, pooled.verdict);
+  screen.warnings[Warning::kUnequalLaunches] = join(pooled.notes, " ");
+  screen.paths = paths;
+  if (!verbose) return screen_text(screen);
+  screen.paths.long_form.clear();
+  return screen_text(screen, pooled_summary(pooled.cases.front(), pooled.verdict));
+}
+
+void print_pooled(const PooledLaunches& pooled, const LaunchesOutput& output,
+                  const ScreenPaths& paths) {
+  const std::string& format = output.format;
   if (format != "table") print_notes(pooled.notes);
-  if (is_row_format(format))
-    return fmt::print(standard_output(), "{}", case_rows(pooled.cases, pooled.verdict, format));
-  fmt::print("{}", format == "json" ? launches_json(pooled) : pooled.text);
+  if (is_row_format(format)) {
+    fmt::print(standard_output(), "{}", case_rows(pooled.cases.front(), pooled.verdict, format));
+    return;
+  }
+  fmt::print(
+      "{}", format == "json" ? launches_json(pooled) : pooled_table(pooled, output.verbose, paths));
 }
 
 void write_pooled(const ResultDirectory& directory,
@@ -40,8 +63,8 @@ void write_pooled(const ResultDirectory& directory,
   const std::filesystem::path file = directory.file("launches");
   const PooledLaunches pooled = pool_launches(file.parent_path(), results, check_bandwidth);
   write_file(file, launches_json(pooled));
-  print_pooled(pooled, output.format);
-  if (output.format == "table") fmt::print("Launches: {}\n", file.string());
+  print_pooled(pooled, output,
+               {.long_form = report_argument(file), .files = "Launches: " + file.string() + "\n"});
   if (output.report) write_report_page(file, output.format);
 }
 
@@ -81,8 +104,8 @@ ExitCode run_launches(int launches, const std::filesystem::path& out, const Laun
   std::vector<std::filesystem::path> results;
   ExitCode worst = ExitCode::kOk;
   for (int i = 1; i <= launches; ++i) {
-    fmt::print(stderr, "launch {} of {}\n", i, launches);
     const auto directory = claimed.file(fmt::format("{}{}", kLaunchPrefix, i)).replace_extension();
+    fmt::print(stderr, "launch {} of {}: {}\n", i, launches, (directory / "result.json").string());
     std::error_code missing;
     const auto written = std::filesystem::last_write_time(directory / "result.json", missing);
     const ExitCode code =
@@ -112,7 +135,7 @@ void rank_launches(const std::filesystem::path& directory, const LaunchesOutput&
   write_pooled(ResultDirectory(directory), results, output, true);
 }
 
-void print_launches(const std::filesystem::path& file, const std::string& format) {
+void print_launches(const std::filesystem::path& file, const LaunchesOutput& output) {
   const Node root = parse_file(file, kDataLimits);
   std::vector<std::filesystem::path> results;
   if (const auto listed = root.find("results")) {
@@ -124,7 +147,7 @@ void print_launches(const std::filesystem::path& file, const std::string& format
   }
   if (results.size() < 2)
     root.fail("fewer than two launches are listed: run `mergewise rank` again");
-  print_pooled(pool_launches(file.parent_path(), results, false), format);
+  print_pooled(pool_launches(file.parent_path(), results, false), output, {});
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/run_source.hpp"
+#include "bench/cli/run/run_source.hpp"
 
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
@@ -50,6 +50,7 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
   add_strategies(stored, strategies_named(selection_of(arguments).built_in_names(), vocabulary()),
                  names_all(arguments.strategies));
   RunSource source{.config = stored.config, .notes = stored.notes, .takes_all_ranks = false};
+  source.owner = owner_of_stored(stored.config.name);
   source.stored = std::move(stored);
   return source;
 }
@@ -70,6 +71,7 @@ void use_models(const RunArguments& arguments, RunSource& source) {
   std::ranges::move(replace_models(config.workloads, models, !arguments.lists.batches.empty()),
                     std::back_inserter(source.notes));
   config.name = name_with_models(config.name, model_words(arguments));
+  source.owner = JobOwner::kUser;
   if (flags.accumulation > 0) config.accumulation = flags.accumulation;
   if (!flags.accelerator.empty()) {
     config.compute.accelerator = flags.accelerator;
@@ -96,6 +98,7 @@ RunSource from_file(const RunArguments& arguments) {
                    names_all_ranks(root),
                    compute || root.find("compute_on_gpus"),
                    compute && compute->find("precision")};
+  if (found.is_shipped) source.owner = JobOwner::kMergewise;
   std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
   // The config keeps only the id of the GPU whose layer times stand in.
   const auto gpu = compute ? compute->find("accelerator") : std::nullopt;

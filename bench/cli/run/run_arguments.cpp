@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/run_arguments.hpp"
+#include "bench/cli/run/run_arguments.hpp"
 
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/ratio_option.hpp"
-#include "bench/cli/run_source.hpp"
+#include "bench/cli/run/run_source.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
 #include "bench/loaders/device_rules.hpp"
@@ -19,6 +19,7 @@
 #include "bench/simulator/advice/advice_files.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
@@ -68,9 +69,16 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
       !source.names_compute &&
       std::none_of(config.workloads.begin(), config.workloads.end(),
                    [](const WorkloadConfig& workload) { return workload.model.empty(); });
-  std::string note = move_to_gpus(config, gpus, real_gemms);
-  if (!arguments.rank.swept.empty()) config.ranks = arguments.rank.swept;
-  return {std::move(note)};
+  const std::vector<int> listed = config.ranks;
+  std::vector<std::string> notes{move_to_gpus(config, gpus, real_gemms)};
+  if (!arguments.rank.swept.empty()) {
+    config.ranks = arguments.rank.swept;
+  } else if (listed.size() > 1) {
+    notes.push_back(fmt::format(
+        "--device cuda ignores the config's list of `ranks`: to measure each, add --ranks {}",
+        fmt::join(listed, ",")));
+  }
+  return notes;
 }
 
 // Applies `compute_on_gpus`. The result then stores only the compute that was used.
@@ -160,6 +168,11 @@ std::string output_directory(const RunArguments& arguments, const RunSource& sou
   return out;
 }
 
+bool looks_like_a_file(const std::filesystem::path& out) {
+  const std::filesystem::path ending = out.extension();
+  return ending == ".json" || ending == ".csv" || ending == ".md" || ending == ".html";
+}
+
 // DDP trains such a model only with this argument, with which it fills its buckets from the end.
 void sweep_with_unused_parameters(LoadedWorkload& loaded) {
   ProfileCases& cases = loaded.cases.value();
@@ -201,6 +214,7 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
   SessionOptions options{local ? local->out.string() : out, arguments.format};
   options.remedy_for_skipped = remedy_for_skipped;
   options.resume = arguments.resume;
+  options.verbose = arguments.verbose;
   options.is_one_of_launches = arguments.launches > 1;
   if (local) options.first_result = local->first_result;
   options.strategy_commands = arguments.own.commands;
@@ -234,6 +248,8 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
   const NetworkOptions network = network_of(rank, config.deadline_ns, config.device);
   config.deadline_ns = network.timeout_ns;
   const std::string out = output_directory(arguments, source);
+  if (looks_like_a_file(out))
+    note({fmt::format("--out is a directory, so the result will be {}/result.json", out)});
   const int ranks = source.stored ? stored_ranks(arguments, identity, *source.stored)
                                   : choose_ranks(arguments, identity, config);
   // A missing device gives one message here, and no rank waits for another.
@@ -254,7 +270,7 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
         "runs with `mergewise rank`");
   }
   const SessionOptions options = session_options(arguments, source, workloads, out);
-  return {{config, std::move(workloads)}, identity, ranks, network, options};
+  return {{config, std::move(workloads)}, identity, ranks, network, options, source.owner};
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/run_options.hpp"
+#include "bench/cli/run/run_options.hpp"
 
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"

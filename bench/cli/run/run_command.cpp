@@ -2,13 +2,14 @@
 // `mergewise run CONFIG` benchmarks the cases of a config. It validates the input, and then either
 // starts local ranks or runs as one rank.
 #include "bench/cli/commands.hpp"
-#include "bench/cli/launches.hpp"
+#include "bench/cli/help/usage_errors.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/own_command.hpp"
-#include "bench/cli/run_advisor.hpp"
-#include "bench/cli/run_arguments.hpp"
-#include "bench/cli/run_options.hpp"
+#include "bench/cli/run/launches.hpp"
+#include "bench/cli/run/run_advisor.hpp"
+#include "bench/cli/run/run_arguments.hpp"
+#include "bench/cli/run/run_options.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
@@ -39,7 +40,10 @@ ExitCode start_local_ranks(const RunArguments& arguments, const ResolvedRun& run
   prepare_output_directory(out);
   const Launch launch = std::bind_front(launch_local_ranks, run.ranks);
   if (arguments.launches == 1) return launch(out, {});
-  return run_launches(arguments.launches, out, {arguments.format, arguments.report}, launch);
+  return run_launches(
+      arguments.launches, out,
+      {.format = arguments.format, .report = arguments.report, .verbose = arguments.verbose},
+      launch);
 }
 
 ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
@@ -48,8 +52,8 @@ ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
   AdviceRequest request{.framework = arguments.framework};
   // A repetition takes no other compressor or cap.
   if (options.repeats.empty()) request.command_with = own_command_with;
-  options.advisor = run_advisor(request);
-  if (arguments.report) options.afterwards = write_report_page;
+  options.advisor = run_advisor(request, run.owner);
+  if (arguments.report && !options.is_one_of_launches) options.afterwards = write_report_page;
   const auto fingerprint = run_fingerprint("run", run.settings.config, run.settings.workloads);
   return run_session(run.settings, run.identity,
                      rendezvous_of(arguments.rank, run.identity, fingerprint), run.network,
@@ -59,6 +63,13 @@ ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
 ExitCode run(const RunArguments& arguments) {
   if (arguments.dry_run && is_row_format(arguments.format))
     throw InputError("--dry-run measures no case, so it has no rows: take --format table or json");
+  std::error_code missing;
+  const bool names_output = arguments.format == "json" && arguments.config.ends_with(".json") &&
+                            !std::filesystem::exists(arguments.config, missing);
+  if (names_output) {
+    throw InputError(fmt::format("{} does not exist, expected a config or a result: {}",
+                                 arguments.config, kJsonTakesNoFile));
+  }
   const ResolvedRun run = resolve_run(arguments);
   if (arguments.dry_run) return print_dry_run(arguments, run);
   note_unused_gpus(run.settings.config.device, run.identity);
@@ -70,7 +81,7 @@ ExitCode run(const RunArguments& arguments) {
 
 void add_run_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
-      "run", "Benchmark a model or the cases of a config on real ranks, and write the result");
+      "run", "Measure the step time and the overlap of merge strategies on real ranks");
   const auto arguments = std::make_shared<RunArguments>();
   command->add_option("CONFIG", arguments->config,
                       "Run config (YAML), one of `mergewise list configs`, or a result.json to "
@@ -83,7 +94,8 @@ void add_run_command(CLI::App& app, Action& action) {
                       "Time limit, e.g. 150s or 10m; overrides the config");
   command
       ->add_option("--samples", arguments->samples,
-                   "Measure at most this many steps of each case; overrides the config")
+                   "Measure at most this many steps of each case, after an automatic warm-up. A "
+                   "steady case stops after 10")
       ->check(CLI::Range(1, 1'000'000));
   command
       ->add_option("--launches", arguments->launches,
@@ -102,13 +114,11 @@ void add_run_command(CLI::App& app, Action& action) {
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_case_format_option(*command, arguments->format);
+  add_verbose_flag(*command, arguments->verbose);
   add_rank_options(*command, arguments->rank,
                    "Start this many local ranks (default: the config's largest number), or measure "
                    "each number of a list; a config's own list stays unless this is one",
                    detail::kMaxRanks, true);
-  command->footer(
-      "To add your own strategy: --strategy-command 'mine=python3 my_rule.py'.\nTo measure a "
-      "result's plans again, give its result.json as CONFIG.");
   command->callback([&action, arguments] { action = [arguments] { return run(*arguments); }; });
 }
 

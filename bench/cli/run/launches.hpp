@@ -20,6 +20,7 @@ using Launch = std::function<ExitCode(const std::filesystem::path& directory,
 struct LaunchesOutput {
   std::string format = "table";  ///< or "json", "csv" or "markdown"
   bool report = true;
+  bool verbose = false;  ///< The table has its long form.
 };
 
 /// Runs the repetitions into out/launch-1, out/launch-2, ..., and then pools them. It goes on after
@@ -33,6 +34,6 @@ struct LaunchesOutput {
 void rank_launches(const std::filesystem::path& directory, const LaunchesOutput& output);
 
 /// Prints the launches that a launches.json lists, and writes nothing. Throws InputError.
-void print_launches(const std::filesystem::path& file, const std::string& format);
+void print_launches(const std::filesystem::path& file, const LaunchesOutput& output);
 
 }  // namespace mergewise

@@ -2,7 +2,7 @@
 // Defines the flags that `mergewise run` and `mergewise_steps` share.
 #pragma once
 
-#include "bench/cli/run_arguments.hpp"
+#include "bench/cli/run/run_arguments.hpp"
 
 namespace mergewise {
 

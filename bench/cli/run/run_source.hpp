@@ -3,7 +3,7 @@
 // override its keys.
 #pragma once
 
-#include "bench/cli/run_arguments.hpp"
+#include "bench/cli/run/run_arguments.hpp"
 #include "bench/measure/repeat/stored_run.hpp"
 
 namespace mergewise {
@@ -17,6 +17,7 @@ struct RunSource {
   bool names_compute = true;
   bool names_precision = true;
   std::optional<StoredRun> stored{};
+  JobOwner owner = JobOwner::kUser;
 };
 
 /// Applies all flags but those for the device and a single number of ranks. Throws InputError.

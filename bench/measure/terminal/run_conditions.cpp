@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/terminal/run_conditions.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/distributed/control/placement.hpp"
+#include "bench/measure/terminal/device_line.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <map>
+
+namespace mergewise {
+namespace {
+
+bool is_slowed(const CaseRecord& record) { return record.ratio_fit && record.ratio_fit->slowed; }
+
+std::string link_phrase(const std::vector<CaseRecord>& cases) {
+  const auto all_have = [&](std::initializer_list<const char*> flags) {
+    return std::ranges::all_of(cases, [&](const CaseRecord& record) {
+      return std::ranges::find_first_of(record.flags, flags) != record.flags.end();
+    });
+  };
+  if (all_have({kOneRankFlag})) return "none, since one rank sends nothing";
+  const auto slowed = std::ranges::count_if(cases, is_slowed);
+  const bool sped_up = std::ranges::any_of(cases, [](const CaseRecord& record) {
+    return is_slowed(record) && record.ratio_fit->slowed->factor < 1;
+  });
+  std::string remark = slowed == 0 ? "" : ", and slowed";
+  if (sped_up) remark = ", at a rate that follows the batch";
+  if (slowed > 0 && slowed < std::ssize(cases)) remark += " in some jobs";
+  for (const CaseRecord& record : cases) {
+    if (!record.link || is_slowed(record)) continue;
+    return fmt::format("emulated ({:.6g} Gbit/s, {} of latency){}", record.link->gbps,
+                       human_time(record.link->a_us * 1e3), remark);
+  }
+  if (all_have({kOneRankFlag, "link_emulated"})) return "emulated" + remark;
+  return (all_have({kOneRankFlag, "one_host"}) ? "real, within one host" : "real, between hosts") +
+         remark;
+}
+
+std::string compute_and_link(const Result& result) {
+  if (std::ranges::none_of(result.cases, is_timed)) return "";
+  const bool simulated = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
+    return record.compression && record.compression->simulated;
+  });
+  std::string compute =
+      has_real_compute(result) ? "real GEMMs" : "simulated (the layers only wait)";
+  const auto on_gpus = std::ranges::find_if(
+      result.cases, [](const CaseRecord& record) { return record.compute.has_value(); });
+  if (on_gpus != result.cases.end()) compute += " in " + on_gpus->compute.value().precision;
+  return fmt::format("Compute: {}.{} Link: {}.", compute,
+                     simulated ? " Compressors: simulated." : "", link_phrase(result.cases));
+}
+
+std::string range_of_factors(const std::vector<double>& values) {
+  const std::string least = ratio_text(std::ranges::min(values));
+  const std::string most = ratio_text(std::ranges::max(values));
+  return least == most ? least : least + " to " + most;
+}
+
+// Has the first case of each job that was not skipped.
+using MeasuredJobs = std::map<std::size_t, std::size_t>;
+
+// A resumed run may have had other hosts.
+std::string ranks_and_hosts(std::span<const CaseRecord> cases) {
+  const auto [fewest, most] = std::ranges::minmax_element(cases, {}, &CaseRecord::ranks);
+  std::vector<std::string> placements;
+  for (const CaseRecord& record : cases) {
+    if (record.ranks < most->ranks || record.hosts.empty()) continue;
+    std::string hosts = hosts_text(record.hosts);
+    if (std::ranges::count(placements, hosts) == 0) placements.push_back(std::move(hosts));
+  }
+  return (fewest->ranks < most->ranks ? fmt::format("{} to ", fewest->ranks) : "") +
+         counted(most->ranks, "rank") +
+         (placements.empty() ? "" : " on " + join(placements, ", and later on "));
+}
+
+std::string ratio_sentence(std::span<const CaseRecord> cases, const MeasuredJobs& jobs) {
+  std::vector<double> ratios;
+  bool of_compressed = false;
+  for (const auto& [job, index] : jobs) {
+    if (const auto ratio = cases[index].comm_ratio) ratios.push_back(*ratio);
+    of_compressed = of_compressed || !counted_compressor(cases[index].ratio_fit).empty();
+  }
+  if (ratios.empty()) return "";
+  return fmt::format(" Sending{} takes {} times as long as the backward pass.",
+                     of_compressed ? " the compressed gradients" : "", range_of_factors(ratios));
+}
+
+std::string adaptation_sentence(const StrategyVerdict& verdict, const MeasuredJobs& jobs) {
+  std::vector<double> scaled;
+  std::vector<double> slowed;
+  for (const auto& [job, index] : jobs) {
+    const CaseRow& row = verdict.rows[index];
+    if (row.time_scale.value_or(1) != 1) scaled.push_back(row.time_scale.value_or(1));
+    if (row.link_slowed_by) slowed.push_back(*row.link_slowed_by);
+  }
+  const auto in_some = [&](const std::vector<double>& factors) {
+    return factors.size() < jobs.size() ? " in " + counted(std::ssize(factors), "job") : "";
+  };
+  std::vector<std::string> changes;
+  if (!scaled.empty())
+    changes.push_back("its layer times scaled by " + range_of_factors(scaled) + in_some(scaled));
+  if (!slowed.empty()) {
+    const bool is_sped_up = std::ranges::min(slowed) < 1;
+    changes.push_back((is_sped_up ? "its link at a rate that follows the batch"
+                                  : "its link slowed " + range_of_factors(slowed) + " times") +
+                      in_some(slowed));
+  }
+  if (changes.empty()) return "";
+  return fmt::format(" To reach {}, the run had {}.", jobs.size() > 1 ? "the ratios" : "that ratio",
+                     join(changes, ", and "));
+}
+
+std::string job_line(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  MeasuredJobs jobs;
+  for (const JobRanking& ranking : verdict.rankings) {
+    if (!is_skipped(cases[ranking.cases.front()].ratio_fit))
+      jobs.try_emplace(ranking.job, ranking.cases.front());
+  }
+  if (jobs.empty()) return "";
+  const CaseRecord& first = cases[jobs.begin()->second];
+  const auto all_have = [&](auto member) {
+    return std::ranges::all_of(
+        jobs, [&](const auto& job) { return cases[job.second].*member == first.*member; });
+  };
+  std::string line = "Job: " + workload_label(first) + ", ";
+  if (jobs.size() > 1) {
+    line = fmt::format("Jobs: {}", jobs.size());
+    if (all_have(&CaseRecord::batch)) line += fmt::format(" at batch {}", first.batch);
+    if (first.grad_dtype != DType::kFloat32 && all_have(&CaseRecord::grad_dtype))
+      line += fmt::format(", with {} gradients", name_of(first.grad_dtype));
+    line += ", with ";
+  }
+  return line + ranks_and_hosts(cases) + "." + ratio_sentence(cases, jobs) +
+         adaptation_sentence(verdict, jobs) +
+         (verdict.launches > 1 ? fmt::format(" These are {} launches together.", verdict.launches)
+                               : "");
+}
+
+}  // namespace
+
+Conditions run_conditions(const Result& first, const StrategyVerdict& verdict) {
+  const bool emulates_link = std::ranges::any_of(
+      first.cases, [](const CaseRecord& record) { return record.link.has_value(); });
+  std::string device = device_line(*first.environment, emulates_link);
+  device.pop_back();
+  return {.device = std::move(device),
+          .compute_and_link = compute_and_link(first),
+          .job = job_line(first.cases, verdict)};
+}
+
+}  // namespace mergewise

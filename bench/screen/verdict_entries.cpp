@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/screen/verdict_entries.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/screen/row_marks.hpp"
+#include "bench/verdict/sweep_table.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+#include <functional>
+
+namespace mergewise {
+namespace {
+
+constexpr std::size_t kMaxNamedLeaders = 4;
+// Below either limit, even perfect buckets could gain only a few percent.
+constexpr double kNegligibleRatio = 0.1;
+constexpr double kNegligibleAddedShare = 0.03;
+
+bool is_measured_gain(const std::optional<StepChange>& change) {
+  return change && change->ordering == Ordering::kFaster;
+}
+
+std::string at_change(const std::optional<StepChange>& change) {
+  return change ? ", at " + change_text(change->value) : "";
+}
+
+class EntryWriter {
+ public:
+  EntryWriter(const StepEvidence& evidence, const StrategyVerdict& verdict,
+              const Headline& headline)
+      : evidence_(evidence),
+        cases_(evidence.cases()),
+        verdict_(verdict),
+        headline_(headline),
+        first_(headline.leaders.front()),
+        scores_(headline.rule == Headline::Rule::kScore
+                    ? verdict.overall_scores(headline.compressor)
+                    : nullptr) {
+    for (const JobRanking& ranking : verdict.rankings) {
+      if (ranking.compressor != headline.compressor || ranking.rows.empty()) continue;
+      rankings_.push_back(&ranking);
+      if (const auto base = verdict.jobs == 1 ? ranking.job_baseline : ranking.baseline)
+        baselines_.push_back(*base);
+    }
+  }
+
+  [[nodiscard]] std::string text() const {
+    const bool is_unsure =
+        is_any_distrusted(verdict_, cases_of(first_)) || is_any_distrusted(verdict_, baselines_);
+    std::string lead = leaders();
+    // A label keeps its spelling, also where it begins the sentence.
+    if (is_unsure) {
+      lead.insert(0, "Unsure: ");
+    } else if (!lead.starts_with(name(first_))) {
+      lead[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(lead[0])));
+    }
+    std::vector<std::string> sentences{lead, in_plain_ddp(), fast_network(), compressor_effect()};
+    std::erase(sentences, "");
+    return join(sentences, " ");
+  }
+
+ private:
+  [[nodiscard]] bool is_baseline(std::size_t index) const {
+    return std::ranges::count(baselines_, index) > 0;
+  }
+
+  // Returns the cases that a strategy's figure comes from.
+  [[nodiscard]] CaseList cases_of(std::size_t index) const {
+    if (scores_ == nullptr) return {index};
+    return std::ranges::find(scores_->rows, verdict_.rows[index].label, &ScoredStrategy::label)
+        ->cases;
+  }
+
+  [[nodiscard]] std::string name(std::size_t index) const {
+    if (is_baseline(index)) return "DDP's default";
+    const std::string marks = marks_text(footnotes_of(cases_, verdict_, cases_of(index)));
+    return verdict_.rows[index].label + (marks.empty() ? "" : " " + marks);
+  }
+
+  [[nodiscard]] std::string scope() const {
+    if (headline_.rule == Headline::Rule::kJobsLed)
+      return fmt::format(" in {} of {} jobs", headline_.jobs_led, headline_.jobs);
+    const bool is_one_of_several = headline_.rule == Headline::Rule::kJob && verdict_.jobs > 1;
+    return is_one_of_several ? " on " + job_name(cases_, verdict_, first_) : "";
+  }
+
+  // Returns whether the baseline has rivals, and none of them is measurably faster.
+  [[nodiscard]] bool keeps_baseline() const {
+    if (baselines_.empty() || headline_.standing >= Standing::kTooFewSamples) return false;
+    if (scores_ != nullptr)
+      return std::ranges::none_of(scores_->rows, is_measured_gain, &ScoredStrategy::change);
+    return std::ranges::none_of(rankings_, [&](const JobRanking* ranking) {
+      return std::ranges::any_of(ranking->rows, [&](const RankedCase& row) {
+        return is_measured_gain(verdict_.shown_change(row));
+      });
+    });
+  }
+
+  [[nodiscard]] std::string leaders() const {
+    std::vector<std::string> names;
+    for (const std::size_t index : headline_.leaders) names.push_back(name(index));
+    const std::string all = join_with_and(names, kMaxNamedLeaders);
+    const std::string change = at_change(headline_.change);
+    if (headline_.standing >= Standing::kAlone) {
+      return is_baseline(first_) ? "DDP's default had no rival."
+                                 : fmt::format("only {} was measured{}.", all, change);
+    }
+    if (headline_.standing == Standing::kTooFewSamples) {
+      return fmt::format("the samples are too few to name a winner; {} has the lowest median{}.",
+                         names.front(), change);
+    }
+    if (headline_.standing == Standing::kNoisy)
+      return fmt::format("the noise hides the order of {}{}.", all, scope());
+    const bool wins = headline_.standing == Standing::kWinner;
+    if (keeps_baseline() && !(wins && is_baseline(first_)))
+      return fmt::format("nothing is measurably faster than DDP's default{}.",
+                         headline_.rule == Headline::Rule::kJob ? scope() : "");
+    if (wins && headline_.rule == Headline::Rule::kJobsLed)
+      return fmt::format("{} is the fastest, or ties for that,{}.", all, scope());
+    if (wins) return fmt::format("{} is the fastest{}{}.", all, scope(), change);
+    return fmt::format("{} tie{}{}.", all, scope(), change.empty() ? "" : change.substr(1));
+  }
+
+  // Of several that tie, the verdict may name one with a slightly longer step.
+  [[nodiscard]] bool is_first_in_ddp(std::size_t index) const {
+    const auto is_first_of = [&](const auto& rows) {
+      const auto first = std::ranges::find(rows, PlanNeeds::kDdp, &RankedStrategy::needs);
+      return first != rows.end() && first->label == verdict_.rows[index].label;
+    };
+    return scores_ != nullptr ? is_first_of(scores_->rows)
+                              : is_first_of(verdict_.ranking_of(index).rows);
+  }
+
+  [[nodiscard]] std::string in_plain_ddp() const {
+    const auto& ddp = headline_.for_ddp;
+    if (!ddp || headline_.standing >= Standing::kTooFewSamples || keeps_baseline()) return "";
+    if (!is_baseline(ddp->index)) {
+      return fmt::format("In plain DDP, {} {}{}.", name(ddp->index),
+                         is_first_in_ddp(ddp->index) ? "is the fastest" : "ties for first place",
+                         at_change(ddp->change));
+    }
+    const auto& rows = verdict_.ranking_of(ddp->index).rows;
+    return std::ranges::count(rows, PlanNeeds::kDdp, &RankedCase::needs) == 1
+               ? "In plain DDP, its default had no rival."
+               : "In plain DDP, nothing is measurably faster than its default.";
+  }
+
+  [[nodiscard]] std::string fast_network() const {
+    const auto leaves_nothing_to_gain = [&](std::size_t baseline) {
+      const auto ratio = evidence_.mean_of({baseline}, std::mem_fn(&CaseRecord::comm_ratio));
+      const auto compute =
+          evidence_.mean_of({baseline}, std::mem_fn(&CaseRecord::compute_alone_ns));
+      if (!ratio || !compute) return false;
+      const double added_share = 1 - *compute / evidence_.step(baseline);
+      return *ratio < kNegligibleRatio || (*ratio < 1 && added_share < kNegligibleAddedShare);
+    };
+    if (headline_.compressor != "none" || !keeps_baseline() ||
+        !std::ranges::all_of(baselines_, leaves_nothing_to_gain))
+      return "";
+    return "The network is too fast for merging to matter: `mergewise run standard` slows it until "
+           "it does.";
+  }
+
+  // With several jobs, every percentage is against DDP's default with the same compressor. One
+  // against the uncompressed step would be confused with them, so this gives a factor.
+  [[nodiscard]] std::string compressor_effect() const {
+    std::vector<double> factors;
+    for (const JobRanking* ranking : rankings_) {
+      const auto& dense = ranking->job_baseline;
+      if (verdict_.jobs == 1 || !ranking->baseline || !dense || cases_[*dense].compressor != "none")
+        continue;
+      if (const auto& change = ranking->row_of(*ranking->baseline)->job_change)
+        factors.push_back(1 + change->value);
+    }
+    if (factors.empty()) return "";
+    const std::string least = fixed(std::ranges::min(factors), 2);
+    const std::string most = fixed(std::ranges::max(factors), 2);
+    return fmt::format("DDP's default takes {} times as long as without compression.",
+                       least == most ? least : least + " to " + most);
+  }
+
+  const StepEvidence& evidence_;
+  std::span<const CaseRecord> cases_;
+  const StrategyVerdict& verdict_;
+  const Headline& headline_;
+  std::size_t first_;
+  const Scores* scores_;
+  std::vector<const JobRanking*> rankings_;
+  CaseList baselines_;
+};
+
+std::string baseline_name(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::set<std::string> compressors;
+  for (const JobRanking& ranking : verdict.rankings) {
+    if (const auto baseline = verdict.jobs == 1 ? ranking.job_baseline : ranking.baseline)
+      compressors.insert(cases[*baseline].compressor);
+  }
+  if (compressors.empty()) return "";
+  if (compressors.size() > 1) return "DDP's default with the same compressor";
+  const std::string& only = *compressors.begin();
+  return only == "none" ? "DDP's default" : "DDP's default with " + only;
+}
+
+}  // namespace
+
+std::string verdict_subject(const std::string& compressor) {
+  return compressor == "none" ? "uncompressed" : compressor + " (lossy)";
+}
+
+ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdict& verdict) {
+  const std::span<const CaseRecord> cases = evidence.cases();
+  ScreenVerdict made{.baseline = baseline_name(cases, verdict)};
+  for (const Headline& headline : verdict.headlines) {
+    made.entries.push_back({.subject = verdict_subject(headline.compressor),
+                            .finding = EntryWriter(evidence, verdict, headline).text()});
+  }
+  if (made.entries.empty() && std::ranges::any_of(cases, sends_nothing, &CaseRecord::flags))
+    made.entries.push_back({.subject = "none", .finding = std::string(kOneRankText) + "."});
+  // The settings are compared by the samples of one launch.
+  if (verdict.launches > 1) return made;
+  for (const CaseList& sweep : nccl_sweeps(cases, verdict)) {
+    if (cases[sweep[0]].ranks == 1) continue;
+    made.entries.push_back(
+        {.subject = "NCCL for " + case_name(cases[sweep[0]], verdict.rows[sweep[0]]),
+         .finding = best_setting_text(cases, sweep)});
+  }
+  return made;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// Words the headlines of a verdict on measured cases as the entries of a screen.
+#pragma once
+
+#include "bench/screen/screen.hpp"
+#include "bench/verdict/step_evidence.hpp"
+
+#include <string>
+
+namespace mergewise {
+
+/// Returns an entry for each compressor, and one for each sweep of NCCL's settings.
+[[nodiscard]] ScreenVerdict measured_verdict(const StepEvidence& evidence,
+                                             const StrategyVerdict& verdict);
+
+/// Returns "uncompressed", or a text such as "topk (lossy)".
+[[nodiscard]] std::string verdict_subject(const std::string& compressor);
+
+}  // namespace mergewise

@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/screen/warnings.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/result/untimed.hpp"
+#include "bench/verdict/job_tables.hpp"
+#include "bench/verdict/summary_tables.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+constexpr std::size_t kMaxWarnedNames = 3;
+
+void add_unless_present(std::vector<std::string>& texts, std::string text) {
+  if (!text.empty() && std::ranges::count(texts, text) == 0) texts.push_back(std::move(text));
+}
+
+bool has_row_flag(const CaseRow& row, std::string_view flag) {
+  return std::ranges::count(row.flags, flag) > 0;
+}
+
+class WarningFinder {
+ public:
+  WarningFinder(const StepEvidence& evidence, const StrategyVerdict& verdict)
+      : evidence_(evidence), cases_(evidence.cases()), verdict_(verdict) {}
+
+  // Puts the names of the flagged cases into `sentence`, or returns "" if there are none.
+  [[nodiscard]] std::string on_flagged(std::initializer_list<std::string_view> flags,
+                                       fmt::format_string<std::string> sentence) const {
+    CaseList found;
+    for (std::size_t i = 0; i < cases_.size(); ++i) {
+      if (std::ranges::find_first_of(verdict_.rows[i].flags, flags) != verdict_.rows[i].flags.end())
+        found.push_back(i);
+    }
+    return found.empty() ? "" : fmt::format(sentence, names(found));
+  }
+
+  // Words each distinct text that `text_of` finds in any launch, with the cases that have it.
+  template <typename TextOf>
+  [[nodiscard]] std::string on_each_text(
+      const TextOf& text_of, fmt::format_string<std::string, const std::string&> sentence) const {
+    std::map<std::string, std::set<std::size_t>> by_text;
+    for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
+      for (std::size_t i = 0; i < cases_.size(); ++i)
+        by_text[text_of(evidence_.cases(launch)[i], verdict_.rows[i])].insert(i);
+    }
+    by_text.erase("");
+    std::vector<std::string> sentences;
+    for (const auto& [text, found] : by_text) {
+      if (sentences.size() == kMaxWarnedNames) {
+        sentences.push_back(
+            fmt::format("The details have {} more.", by_text.size() - kMaxWarnedNames));
+        break;
+      }
+      sentences.push_back(fmt::format(sentence, names({found.begin(), found.end()}), text));
+    }
+    return join(sentences, " ");
+  }
+
+  [[nodiscard]] std::string distrusted() const {
+    std::vector<CaseRecord> worst;
+    for (std::size_t i = 0; i < cases_.size(); ++i) {
+      const CaseRecord* fewest = &cases_[i];
+      for (std::size_t launch = 1; launch < evidence_.launches(); ++launch) {
+        const CaseRecord& other = evidence_.cases(launch)[i];
+        if (is_timed(other) &&
+            (!is_timed(*fewest) || other.summary->count < fewest->summary->count))
+          fewest = &other;
+      }
+      worst.push_back(*fewest);
+      worst.back().flags = verdict_.rows[i].flags;
+    }
+    return distrust_text(worst, "the times marked \"!\"");
+  }
+
+  // Every case of a job has the findings on its hosts and links.
+  [[nodiscard]] std::string findings() const {
+    std::vector<std::string> sentences;
+    for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
+      for (const CaseRecord& record : evidence_.cases(launch)) {
+        for (const Finding& finding : record.findings)
+          add_unless_present(sentences, finding.sentence());
+      }
+    }
+    return join(sentences, " ");
+  }
+
+  // The cases of a single job have rows, which say this.
+  [[nodiscard]] std::string unmeasured() const {
+    const auto status = [](const CaseRecord&, const CaseRow& row) { return status_remark(row); };
+    return verdict_.jobs == 1 ? "" : on_each_text(status, "Of {}, the status is {}.");
+  }
+
+  template <typename TextOf>
+  [[nodiscard]] std::string on_scores(const TextOf& text_of) const {
+    std::vector<std::string> sentences;
+    for (const Scores& scores : verdict_.scores) {
+      if (!scores.comm_ratio) add_unless_present(sentences, text_of(cases_, verdict_, scores));
+    }
+    return join(sentences, " ");
+  }
+
+  [[nodiscard]] std::string slower_compute() const {
+    CaseList found;
+    double largest = 0;
+    for (std::size_t i = 0; i < cases_.size(); ++i) {
+      const double slowdown = verdict_.rows[i].compute_slowdown.value_or(0);
+      if (slowdown > kNotableSlowdown && verdict_.rows[i].hidden) found.push_back(i);
+      if (verdict_.rows[i].hidden) largest = std::max(largest, slowdown);
+    }
+    if (found.empty()) return "";
+    return fmt::format("In {}, the compute took up to {} longer than alone, so it hides more.",
+                       names(found), percent_text(largest));
+  }
+
+  [[nodiscard]] std::string faster_than_eager() const {
+    for (const CaseRecord& record : cases_) {
+      if (!record.compute || std::ranges::count(record.flags, kFasterThanEagerFlag) == 0) continue;
+      return fmt::format(
+          "The compute{} takes {} here, but about {} in eager PyTorch, so a training may gain "
+          "less.",
+          verdict_.jobs > 1 ? " of " + record.workload : "",
+          human_time(record.compute_alone_ns.value_or(0)), human_time(record.compute->eager_ns));
+    }
+    return "";
+  }
+
+  // Only the plans that the verdict names matter here.
+  [[nodiscard]] std::string uncertain_plans() const {
+    if (verdict_.launches > 1) return "";
+    std::vector<std::string> labels;
+    for (const Headline& headline : verdict_.headlines) {
+      CaseList named = headline.leaders;
+      if (headline.for_ddp) named.push_back(headline.for_ddp->index);
+      for (std::size_t i = 0; i < cases_.size(); ++i) {
+        const auto is_this_strategy = [&](std::size_t other) {
+          return verdict_.rows[other].label == verdict_.rows[i].label;
+        };
+        if (cases_[i].compressor == headline.compressor &&
+            has_row_flag(verdict_.rows[i], "plan_sensitive") &&
+            std::ranges::any_of(named, is_this_strategy))
+          add_unless_present(labels, case_name(cases_[i], verdict_.rows[i]));
+      }
+    }
+    if (labels.empty()) return "";
+    return fmt::format(
+        "The measured costs are uncertain, so another run may choose other buckets for {}.",
+        join_with_and(labels, kMaxWarnedNames));
+  }
+
+ private:
+  [[nodiscard]] std::string names(const CaseList& found) const {
+    const auto timed = static_cast<std::size_t>(std::ranges::count_if(cases_, is_timed));
+    const auto has_time = [&](std::size_t index) { return is_timed(cases_[index]); };
+    if (timed > 1 && std::cmp_equal(std::ranges::count_if(found, has_time), timed))
+      return "all cases";
+    std::vector<std::string> all(found.size());
+    for (std::size_t k = 0; k < std::min(found.size(), kMaxWarnedNames); ++k) {
+      all[k] = case_name(cases_[found[k]], verdict_.rows[found[k]]);
+      if (verdict_.jobs > 1) all[k] += " on " + job_name(cases_, verdict_, found[k]);
+    }
+    return join_with_and(all, kMaxWarnedNames);
+  }
+
+  const StepEvidence& evidence_;
+  std::span<const CaseRecord> cases_;
+  const StrategyVerdict& verdict_;
+};
+
+// Names the case whose real kernels missed their given costs by the largest share of its step.
+std::string other_compressor_costs(const Result& result) {
+  const bool copies = result.config->is_object() && result.config->value("buffers", "") == "copy";
+  std::string text;
+  double largest = 0.1;
+  for (const CaseRecord& record : result.cases) {
+    const auto& planned = record.compression;
+    if (!planned || planned->simulated || !record.summary || record.spans.empty() ||
+        std::ranges::count(result.calibrations, record.profile, &Calibration::profile) > 0)
+      continue;
+    const Profile& profile = result.profiles.at(record.profile);
+    Nanoseconds given = planned->planned_compress_ns + planned->planned_decompress_ns;
+    if (copies) given += profile.pack(planned->dense_bytes) + profile.unpack(planned->dense_bytes);
+    Nanoseconds took = 0;
+    for (const MeasuredSpan& span : record.spans) {
+      if (span.activity == "pack" || span.activity == "unpack") took += span.end - span.begin;
+    }
+    const double share = std::abs(given - took) / record.summary->median;
+    if (!(share > largest) || std::max(given, took) < 2 * std::min(given, took)) continue;
+    largest = share;
+    text = fmt::format(
+        "The plans for {} assume that it takes {} in a step of {}, but it took {}.{}",
+        record.compressor, human_time(given), record.strategy, human_time(took),
+        has_real_compute(result)
+            ? ""
+            : " To wait for the assumed time, set `compute: {compressors: simulated}`.");
+  }
+  return text;
+}
+
+std::string throttling_text(const CaseRecord& record, const CaseRow& /*row*/) {
+  return join_with_and(record.clocks.throttled_by());
+}
+
+std::string unused_setting_text(const CaseRecord& record, const CaseRow& /*row*/) {
+  return record.not_used;
+}
+
+std::string objection_text(const CaseRecord& record, const CaseRow& /*row*/) {
+  return record.account ? record.account->objection : "";
+}
+
+std::string wasteful_compressor(const CaseRecord& record, const CaseRow& /*row*/) {
+  return relative_sent_bytes(record) > 1 ? record.compressor : "";
+}
+
+std::string replaced_name(const CaseRecord& record, const CaseRow& row) {
+  return row.replaces_built_in ? record.strategy : "";
+}
+
+}  // namespace
+
+std::string skipped_jobs_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::vector<std::string> sentences;
+  for (const JobRanking& ranking : verdict.rankings) {
+    const std::size_t first = ranking.cases.front();
+    if (!is_skipped(cases[first].ratio_fit)) continue;
+    add_unless_present(
+        sentences,
+        fmt::format("{} was skipped: {}.", job_name(cases, verdict, first), cases[first].reason));
+  }
+  if (const std::size_t jobs = sentences.size(); jobs > kMaxWarnedNames + 1) {
+    sentences.resize(kMaxWarnedNames);
+    sentences.push_back(fmt::format("So were {} more jobs.", jobs - kMaxWarnedNames));
+  }
+  return join(sentences, " ");
+}
+
+Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
+                           const StrategyVerdict& verdict) {
+  const WarningFinder find(evidence, verdict);
+  Warnings warnings{
+      {Warning::kHostsAndLinks, find.findings()},
+      {Warning::kUnusedSetting, find.on_each_text(unused_setting_text, "In {}: {}.")}};
+  for (const CaseRecord& record : evidence.cases()) {
+    const auto why = why_untimed(record.flags);
+    if (!why) continue;
+    warnings[Warning::kUntimed] = "Only the sums were verified: " + *why + ".";
+    return warnings;
+  }
+  warnings.insert({
+      {Warning::kDistrusted, find.distrusted()},
+      {Warning::kUnmeasured, find.unmeasured()},
+      {Warning::kLeftOutOfScore, find.on_scores(left_out_of_score_text)},
+      {Warning::kMissedRatio, find.on_scores(missed_ratios_text)},
+      {Warning::kReplacedBuiltIn,
+       find.on_each_text(replaced_name, "In {}, your command replaces the built-in {}.")},
+      {Warning::kOversubscribed,
+       find.on_flagged({"oversubscribed"},
+                       "In {}, the ranks had more threads than their host has CPUs, so they may "
+                       "have waited for each other.")},
+      {Warning::kHostBound,
+       find.on_flagged({kHostBoundFlag},
+                       "In {}, the GPU waited for its host to launch its work. Use a larger batch "
+                       "or `graphs: true`, and give each rank two CPUs.")},
+      {Warning::kSlowerCompute, find.slower_compute()},
+      {Warning::kLoweredClocks,
+       find.on_each_text(throttling_text, "In {}, the GPU's clocks were lowered by {}.")},
+      {Warning::kGpuRecordsDisagree, find.on_each_text(objection_text, "In {}, {}.")},
+      {Warning::kFasterThanEager, find.faster_than_eager()},
+      {Warning::kTooLargeToTrain,
+       find.on_flagged({kTooLargeToTrainFlag},
+                       "In {}, this batch does not fit into the GPU's memory in a training with "
+                       "Adam and without checkpointing, by our estimate.")},
+      {Warning::kSendsMore,
+       find.on_each_text(wasteful_compressor, "In {}, {} sends more bytes than no compression.")},
+      {Warning::kOtherCompressorCosts, other_compressor_costs(first)},
+      {Warning::kUncertainPlans, find.uncertain_plans()},
+      {Warning::kSearchGaveUp,
+       find.on_flagged({kSearchLimitFlag, "search_cut_short"},
+                       "In {}, the search for the buckets ended early, so it may have missed "
+                       "better ones.")},
+      {Warning::kWithoutZeroWaits,
+       find.on_flagged({kZeroWaitsFlag},
+                       "In {}, ZeRO's waits and its all-gather are left out of the time.")},
+  });
+  return warnings;
+}
+
+}  // namespace mergewise
