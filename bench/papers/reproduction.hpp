@@ -74,7 +74,7 @@ struct Reproduction {
 
 inline constexpr const char* kReproductionSchema = "mergewise/reproduction/1";
 [[nodiscard]] nlohmann::json to_json(const std::vector<Reproduction>& papers);
-/// Formats the claims, the short tables, the assumptions and the parts that were not run.
+/// Formats the short tables, the assumptions, the parts that were not run and the claims' causes.
 [[nodiscard]] std::string text_of(const Reproduction& paper);
 /// Lists the claims of all papers, each with its verdict, our result and what was fitted.
 [[nodiscard]] std::string claims_text(const std::vector<Reproduction>& papers);

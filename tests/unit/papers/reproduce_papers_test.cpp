@@ -254,7 +254,7 @@ TEST(Reproductions, TextHasClaimsAndTablesButNotTheLongOnes) {
   paper.tables = {{"short", {{"word", "", 0}, {"time", "ms", 1}}, {{"a", 1.25}, {"b", {}}}},
                   {"long", {{"word", "", 0}}, {{"hidden"}}, {}, true}};
   paper.not_run = {"part: reason"};
-  const std::string text = text_of(paper);
+  const std::string text = text_of(paper) + claims_text({paper});
   for (const char* word :
        {"Title", "what", "ours", "short", "time [ms]", "an assumption", "Not run: part: reason"}) {
     EXPECT_THAT(text, HasSubstr(word));
