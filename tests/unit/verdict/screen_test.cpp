@@ -50,6 +50,27 @@ TEST_F(OneScreen, HasOneVerdictForEachCompressor) {
   EXPECT_EQ(finding(2), "Only ddp was measured, at +0.0 %.");
 }
 
+TEST_F(OneScreen, SaysWhatEachRowNeedsThatBeatsPlainDdp) {
+  add("ddp", 1, 100, 120, 100);
+  add("priority", 2, 100, 120, 50).needs = PlanNeeds::kNoClipping;
+  add("deferred_gather", 3, 160).needs = PlanNeeds::kOtherRuntime;
+  add("optimal", 4, 180);
+  EXPECT_THAT(printed(), AllOf(ContainsRegex("\npriority [^\n]* -25.0 % [^\n]*\\[1]\n"),
+                               ContainsRegex("\ndeferred_gather [^\n]* -20.0 % [^\n]*\\[2]\n"),
+                               ContainsRegex("\\[1] needs [^;\n]*clipping"),
+                               HasSubstr("[2] needs the experimental defer_updates")));
+}
+
+TEST_F(OneScreen, NoTableDeniesDdpWhatDeferUpdatesRuns) {
+  for (const char* name : {"a", "b"}) {
+    model = name;
+    add("ddp", 1, 200);
+    add("deferred_gather", 2, 150).needs = PlanNeeds::kOtherRuntime;
+    EXPECT_THAT(printed(), AllOf(HasSubstr("[2] needs the experimental defer_updates"),
+                                 Not(HasSubstr("another runtime")), Not(HasSubstr("for DDP"))));
+  }
+}
+
 TEST_F(OneScreen, ClaimsOnlyWhatWasCompared) {
   add("ddp", 1, 200);
   EXPECT_EQ(finding(), "DDP's default had no rival.");
