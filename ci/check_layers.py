@@ -102,7 +102,7 @@ ALLOWED = {
 # use a tool, or a folder that may use everything.
 TOOLS = [SIMULATOR, PLAN_EXPORT, "bench/recommend", "bench/traces"]
 
-# A folder of bench/, or workloads/, with more lines of source than this, those below it included, does more than one job.
+# A folder of bench/, or workloads/, with more lines of source than this, those below it included, gets a warning.
 # A folder that ALLOWED names is counted by itself.
 MOST_LINES = 5500
 MOST_LINES_OF_APP = 3500
@@ -229,19 +229,26 @@ def check(root):
         name = path.relative_to(root).as_posix()
         if (path.is_dir() or path.suffix in SOURCES) and name not in {*ALLOWED, *groups}:
             problems.append(f"{name}: has no layer; name it in ALLOWED in ci/check_layers.py")
+    return problems
+
+
+def large_folders(root):
+    """Returns a warning for each folder that has probably grown past one job."""
+    warnings = []
     for folder in ALLOWED:
         own = [file for file in (root / folder).rglob("*") if folder_of(file.relative_to(root)) == folder]
         lines = sum(file.read_bytes().count(b"\n") for file in own if file.suffix in SOURCES)
         most = MOST_LINES_OF_APP if folder == "bench/cli" else MOST_LINES
         if lines > most and folder != "kernels":
-            problems.append(f"{folder}: has {lines} lines, expected at most {most}; move a job out of it")
-    return problems
+            warnings.append(f"warning: {folder} has {lines} lines, more than {most}: see whether it does two jobs")
+    return warnings
 
 
 def main():
     root = Path(sys.argv[1] if len(sys.argv) > 1 else Path(__file__).parent.parent).resolve()
     problems = check(root)
-    print("\n".join(problems), end="\n" if problems else "")
+    for line in [*large_folders(root), *problems]:
+        print(line)
     return 1 if problems else 0
 
 

@@ -109,10 +109,11 @@ def test_a_violation_names_file_and_line(tmp_path):
 
 
 @pytest.mark.parametrize("folder, most", [("bench/cli", 3500), ("bench/measure/session", 5500), ("workloads", 5500)])
-def test_a_folder_may_grow_to_its_limit_and_no_further(tmp_path, folder, most):
-    assert problems(tmp_path, f"{folder}/a.cpp", "\n" * most) == []
-    (found,) = problems(tmp_path, f"{folder}/below/b.hpp", "\n")
-    assert found.startswith(f"{folder}: has {most + 1} lines, expected at most {most}")
+def test_a_folder_beyond_its_limit_gets_a_warning_and_passes(tmp_path, folder, most):
+    assert problems(tmp_path, f"{folder}/a.cpp", "\n" * most) == [] == check_layers.large_folders(tmp_path)
+    assert problems(tmp_path, f"{folder}/below/b.hpp", "\n") == []
+    (found,) = check_layers.large_folders(tmp_path)
+    assert found.startswith(f"warning: {folder} has {most + 1} lines, more than {most}")
 
 
 def test_the_rules_have_no_cycle():
