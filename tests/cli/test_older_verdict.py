@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The loader of older results ranks in Python. It must come to the verdict that the binary stores."""
+"""The loader of older results ranks in Python. It must come to the verdict that an earlier binary stored."""
 
 import json
+import lzma
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,8 @@ from typing import Any
 import pytest
 from mergewise_report.document import read
 from mergewise_report.launches import result_or_launches
+
+RANKED = Path(__file__).parents[1] / "golden/old_results/0a833ed2/ranked.json.xz"
 
 
 def with_numbered_labels(verdict: Any) -> dict[str, Any]:
@@ -40,46 +43,21 @@ def check_agreement(file: Path, *skipped: str) -> None:
     )
 
 
-@pytest.mark.parametrize(
-    "keys",
-    [
-        {"strategies": ["ddp", "wfbp", "single", "optimal", "robust", "dear"], "compressors": ["none", "topk"]},
-        {
-            "strategies": ["ddp", {"ddp": {"cap_bytes": ["1MiB", "9MiB"]}}, "priority"],
-            "ranks": [2, 8],
-            "workloads": [{"model": "resnet18", "batch": 32, "comm_ratio": [0.5, 2]}],
-        },
-        {"strategies": ["wfbp", "single", "mg_wfbp"], "bandwidths_gbps": [1, 10, 100]},
-        {
-            "strategies": ["ddp", "fsdp", "deepspeed"],
-            "clusters": ["h100_nvlink"],
-            "workloads": [{"model": "llama_3_8b", "batch": 1, "sequence_length": 512}],
-        },
-    ],
-    ids=["compressors", "ratios", "no baseline", "memory"],
-)
-def test_a_simulation_is_ranked_as_the_binary_ranks_it(program: Any, tmp_path: Path, keys: dict[str, Any]) -> None:
-    config = {
-        "name": "c",
-        "workloads": [{"model": "resnet18", "batch": 32}],
-        "clusters": ["ethernet_10g"],
-        "ranks": [8],
-    }
-    (tmp_path / "c.json").write_text(json.dumps(config | keys))
-    assert program.run("simulate", tmp_path / "c.json", "--no-report", "-o", tmp_path).returncode == 0
-    check_agreement(tmp_path / "result.json")
+@pytest.fixture(scope="module")
+def ranked(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    directory = tmp_path_factory.mktemp("ranked")
+    for path, document in json.loads(lzma.decompress(RANKED.read_bytes())).items():
+        (directory / path).parent.mkdir(exist_ok=True)
+        (directory / path).write_text(json.dumps(document))
+    return directory
 
 
-def test_a_run_and_its_launches_are_ranked_as_the_binary_ranks_them(
-    program: Any, make_config: Any, tmp_path: Path
-) -> None:
-    config = make_config(
-        tensors=[(40000, 2)] * 4,
-        strategies=["ddp", "wfbp", "single", "dear"],
-        link={"a_us": 1000, "gbps": 0.2},
-        iterations={"block": 1, "max": 10},
-    )
-    assert program.run("run", config, "--launches", 2, "--no-report", "-o", tmp_path).returncode == 0
-    check_agreement(tmp_path / "launches.json")
+@pytest.mark.parametrize("name", ["compressors", "ratios", "no_baseline", "memory"])
+def test_a_simulation_is_ranked_as_the_binary_ranked_it(ranked: Path, name: str) -> None:
+    check_agreement(ranked / f"{name}.json")
+
+
+def test_a_run_and_its_launches_are_ranked_as_the_binary_ranked_them(ranked: Path) -> None:
+    check_agreement(ranked / "launches.json")
     # An older result stores no interval between two cases of one plan.
-    check_agreement(tmp_path / "launch-1/result.json", "low", "high")
+    check_agreement(ranked / "launch-1/result.json", "low", "high")
