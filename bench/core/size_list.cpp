@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include <cctype>
+#include <cmath>
 
 namespace mergewise {
 namespace {
@@ -57,6 +58,18 @@ std::vector<double> in_mebibytes(const std::vector<Bytes>& sizes) {
     counted_in_mebibytes.push_back(static_cast<double>(size) / static_cast<double>(kMebibyte));
   }
   return counted_in_mebibytes;
+}
+
+// Seven decimals tell all bytes apart.
+double roundest_mebibytes(Bytes low, Bytes high) {
+  const double least = static_cast<double>(low) / kMebibyte;
+  for (int decimals = 0; decimals <= 7; ++decimals) {
+    const double scale = std::pow(10.0, decimals);
+    const double rounded = std::ceil(least * scale) / scale;
+    const auto bytes = static_cast<Bytes>(rounded * kMebibyte);
+    if (bytes >= low && bytes <= high) return rounded;
+  }
+  return least;
 }
 
 std::string size_list_text(const std::vector<Bytes>& sizes) {

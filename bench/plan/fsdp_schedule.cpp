@@ -402,11 +402,17 @@ std::vector<UnitCollective> fsdp_collectives(const TimeModel& model, const Merge
           places.try_emplace({call.unit, call.collective, call.in_backward}, all.size());
       if (is_new) {
         const bool is_root = call.unit == &job.root;
-        all.push_back({call.collective, is_root ? of_root : std::vector<std::size_t>(), is_root,
-                       call.bytes, call.duration});
-        if (!is_root && call.unit->elements > 0) all.back().buckets.push_back(call.unit->bucket);
+        const bool joins_replicas = call.collective == Collective::kAllReduce;
+        Message message{.collective = call.collective,
+                        .bytes = call.bytes,
+                        .ranks = joins_replicas ? job.sharding.replicas : job.sharding.shard_ranks,
+                        .calls = 0};
+        if (is_root) message.groups = of_root;
+        if (!is_root && call.unit->elements > 0) message.groups.push_back(call.unit->bucket);
+        all.push_back(
+            {.message = std::move(message), .is_root = is_root, .duration = call.duration});
       }
-      all[place->second].calls += times;
+      all[place->second].message.calls += times;
     }
   });
   return all;

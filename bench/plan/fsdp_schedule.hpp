@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/plan/merge_plan.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/plan/timeline.hpp"
 
@@ -43,14 +44,9 @@ struct JoinedLayers {
 
 /// A collective that a step of FSDP2 runs for one unit, in one of the two passes.
 struct UnitCollective {
-  Collective collective = Collective::kAllGather;
-  /// The unit's indices into the first half of MergePlan::groups. The root may have several, and a
-  /// unit of frozen weights has none.
-  std::vector<std::size_t> buckets;
+  Message message;
   bool is_root = false;
-  Bytes bytes = 0;           ///< Of the larger buffer, in the type that is sent and with padding.
   Nanoseconds duration = 0;  ///< Of one call.
-  std::int64_t calls = 0;    ///< In all micro-batches of a step.
 };
 
 /// Returns what the plan really sends, in the order of the first calls. It takes and throws the

@@ -180,6 +180,21 @@ std::vector<std::size_t> MergePlan::ends() const {
   return ends;
 }
 
+PlanKind MergePlan::kind() const {
+  if (sharding) return PlanKind::kFsdp2;
+  if (zero_waits) return PlanKind::kZero;
+  if (sharded) return PlanKind::kSharded;
+  if (chunking) return PlanKind::kChunks;
+  if (groups.empty() || !is_before_forward(groups.back())) return PlanKind::kInBackward;
+  if (norm_index(*this)) return PlanKind::kDeferredGathers;
+  if (has_fixed_order(*this)) return PlanKind::kFixedOrder;
+  // Stored plans of DeAR and of Megatron may have the same members, so only the name tells whether
+  // their all-gathers carry gradients or weights.
+  const bool sends_gradients =
+      groups.back().collective == Collective::kAllReduce || strategy == "dear";
+  return sends_gradients ? PlanKind::kLateGradients : PlanKind::kGatheredWeights;
+}
+
 MergePlan plan_from_ends(std::string strategy, const std::vector<std::size_t>& ends,
                          Collective collective) {
   MergePlan plan{std::move(strategy), {}, std::nullopt};
@@ -279,11 +294,10 @@ std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first
   return indices;
 }
 
-// The all-gathers of the other strategies carry updated parameters, or follow the norm.
 bool updates_by_bucket(const MergePlan& plan) {
-  return !plan.groups.empty() && is_before_forward(plan.groups.back()) &&
-         (plan.groups.back().collective == Collective::kAllReduce || has_fixed_order(plan) ||
-          plan.strategy == "dear");
+  const PlanKind kind = plan.kind();
+  return kind == PlanKind::kFixedOrder || kind == PlanKind::kChunks ||
+         kind == PlanKind::kLateGradients;
 }
 
 PlanNeeds needs_of(const MergePlan& plan) {

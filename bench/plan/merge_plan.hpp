@@ -120,6 +120,19 @@ struct Sharding {
 /// replay can follow that schedule if there is one micro-batch.
 [[nodiscard]] bool never_stalls(const Sharding& sharding);
 
+/// The schedule that a plan follows.
+enum class PlanKind {
+  kInBackward,       ///< Each bucket is sent whole, and the update waits for all of them.
+  kFixedOrder,       ///< The plan is one of plan_in_order().
+  kChunks,           ///< The plan has a Chunking.
+  kLateGradients,    ///< Other gradients arrive during the next forward pass, as in DeAR.
+  kGatheredWeights,  ///< Ranks update their shards, and gather them during the next forward pass.
+  kDeferredGathers,  ///< The plan is one of plan_with_deferred_gathers().
+  kZero,             ///< The plan is one of plan_with_zero_waits().
+  kSharded,          ///< The plan is `sharded`, but has no Sharding.
+  kFsdp2,            ///< The plan has a Sharding.
+};
+
 /// The buckets of one iteration, in the order in which the communication stream sends them. The
 /// buckets that use the same collective form a phase. All buckets of a phase finish before the next
 /// phase starts. Only the first phase of plan_with_deferred_gathers() mixes two collectives. A plan
@@ -137,7 +150,8 @@ struct MergePlan {
   std::optional<Sharding> sharding{};
   /// The type that the all-gathers of a plan without a Sharding carry, if it is not the gradients'.
   std::optional<DType> gather_dtype{};
-  /// The value that the strategy chose for each option that was given as "tuned".
+  /// The value that the strategy chose for each option that was given as "tuned". The strategy
+  /// `tuned` has its cap here, as "bucket_cap_mb".
   Options tuned{};
   /// Whether the search for the optimum gave up, so that the strategy started from a good plan.
   bool search_limited = false;
@@ -149,6 +163,8 @@ struct MergePlan {
   /// Returns the bucket boundaries: the number of tensors covered at the end of each bucket of the
   /// first phase, in ready order. For example, {3, 7} describes the buckets [0, 3) and [3, 7).
   [[nodiscard]] std::vector<std::size_t> ends() const;
+  /// Takes O(1) time for kInBackward, and at most one pass over the buckets for the others.
+  [[nodiscard]] PlanKind kind() const;
   friend bool operator==(const MergePlan&, const MergePlan&) = default;
 };
 

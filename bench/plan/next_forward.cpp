@@ -5,6 +5,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/plan/backward_schedule.hpp"
+#include "bench/plan/messages.hpp"
 
 #include <fmt/format.h>
 
@@ -198,10 +199,11 @@ class NextForward {
 
   // Slows compute down from `start` until the communication stream is free.
   void occupy(std::size_t index, Nanoseconds start) {
-    const Group& group = plan_.groups[index];
     const Nanoseconds duration = sent_ - start;
     if (duration <= 0) return;
-    const auto bytes = static_cast<double>(model_.bytes(group.begin, group.end));
+    Group group = plan_.groups[index];
+    group.padding = 0;  // The delay of an all-reduce does not count it either.
+    const auto bytes = static_cast<double>(buffer_bytes(model_, plan_, group));
     contention_.add(start, sent_,
                     group.collective == model_.collective()
                         ? model_.delay(group.begin, group.end, duration) / duration
@@ -261,8 +263,6 @@ class NextForward {
 
 }  // namespace
 
-bool reaches_next_forward(const MergePlan& plan) { return is_before_forward(plan.groups.back()); }
-
 void require_costs_of_sends(const TimeModel& model, const MergePlan& plan) {
   const std::string who = fmt::format("the '{}' plan", plan.strategy);
   if (has_fixed_order(plan)) {
@@ -281,17 +281,13 @@ void require_costs_of_sends(const TimeModel& model, const MergePlan& plan) {
   }
 }
 
-// An all-gather's cost depends on one rank's shard. The other collectives' depends on the whole
-// bucket.
 Nanoseconds uncompressed_time(const TimeModel& model, const MergePlan& plan, const Group& group) {
-  Bytes bytes = is_norm(group) ? kNormBytes : model.bytes(group.begin, group.end) + group.padding;
-  if (group.collective != Collective::kAllGather) {
-    return model.collective_time(group.collective, bytes) +
-           (bytes > 0 ? model.bucket_latency() : 0);
-  }
-  if (plan.gather_dtype) bytes = bytes / model.wire().element_bytes() * size_of(*plan.gather_dtype);
-  const Bytes ranks = model.ranks().value();
-  return model.collective_time(group.collective, (bytes + ranks - 1) / ranks);
+  const Message message{.collective = group.collective,
+                        .bytes = buffer_bytes(model, plan, group),
+                        .ranks = model.ranks().value_or(1)};
+  const bool has_latency = group.collective != Collective::kAllGather && message.bytes > 0;
+  return model.collective_time(group.collective, message.input_bytes()) +
+         (has_latency ? model.bucket_latency() : 0);
 }
 
 Nanoseconds walk_next_forward(const TimeModel& model, const MergePlan& plan, const SpanSink& sink) {

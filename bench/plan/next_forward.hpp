@@ -18,9 +18,6 @@ namespace mergewise {
 /// arrive in time order. The duration is exact, whereas end - begin has rounding errors.
 using SpanSink = std::function<void(Activity, std::size_t, Nanoseconds, Nanoseconds, Nanoseconds)>;
 
-/// Returns whether some of the plan's buckets may finish during the next forward pass.
-[[nodiscard]] bool reaches_next_forward(const MergePlan& plan);
-
 /// Throws UnsupportedError unless the model can time all collectives of such a plan. Compressed
 /// gradients need a plan with a fixed order, and a compressor of one round.
 void require_costs_of_sends(const TimeModel& model, const MergePlan& plan);

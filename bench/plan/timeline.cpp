@@ -175,10 +175,11 @@ Nanoseconds update_time(const TimeModel& model, const MergePlan& plan) {
 }
 
 Timeline predict(const TimeModel& model, const MergePlan& plan) {
-  if (plan.sharding) return predict_fsdp(model, plan, true).timeline;
-  if (plan.zero_waits) return predict_zero(model, plan, true);
+  const PlanKind kind = plan.kind();
+  if (kind == PlanKind::kFsdp2) return predict_fsdp(model, plan, true).timeline;
+  if (kind == PlanKind::kZero) return predict_zero(model, plan, true);
   Timeline timeline;
-  const bool next_forward = reaches_next_forward(plan);
+  const bool next_forward = kind != PlanKind::kInBackward;
   const bool slowed = model.slowdown() > 0;
   std::vector<Span> unpacking;  // on the compute stream, after all other work
   timeline.spans.reserve(2 * plan.groups.size() + 1);
@@ -194,7 +195,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
     spans.push_back(
         {transfer ? Lane::kCommunication : Lane::kCompute, activity, group, begin, end});
   };
-  if (!plan.sharded) record_accumulating(model, next_forward, record);
+  if (kind != PlanKind::kSharded) record_accumulating(model, next_forward, record);
   if (next_forward) {
     timeline.iteration_ns = walk_next_forward(model, plan, record);
   } else {
@@ -215,12 +216,13 @@ Nanoseconds predict_iteration(const TimeModel& model, const std::vector<std::siz
 }
 
 Nanoseconds predict_iteration(const TimeModel& model, const MergePlan& plan) {
-  if (plan.sharding) return predict_fsdp(model, plan, false).timeline.iteration_ns;
-  if (plan.zero_waits) return predict_zero(model, plan, false).iteration_ns;
+  const PlanKind kind = plan.kind();
+  if (kind == PlanKind::kFsdp2) return predict_fsdp(model, plan, false).timeline.iteration_ns;
+  if (kind == PlanKind::kZero) return predict_zero(model, plan, false).iteration_ns;
   const auto ignore = [](Activity, std::size_t, Nanoseconds, Nanoseconds, Nanoseconds) {};
-  return update_time(model, plan) + (reaches_next_forward(plan)
-                                         ? walk_next_forward(model, plan, ignore)
-                                         : walk(model, plan, ignore));
+  return update_time(model, plan) + (kind == PlanKind::kInBackward
+                                         ? walk(model, plan, ignore)
+                                         : walk_next_forward(model, plan, ignore));
 }
 
 }  // namespace mergewise

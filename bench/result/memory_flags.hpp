@@ -11,6 +11,8 @@ namespace mergewise {
 inline constexpr const char* kExceedsMemory = "exceeds_memory";
 inline constexpr const char* kGatherNotCounted = "gather_not_counted";
 inline constexpr const char* kNeedsMixedPrecision = "needs_mixed_precision";
+inline constexpr const char* kRoundsGradients = "rounds_gradients";
+inline constexpr const char* kSendsEachMicroBatch = "sends_each_micro_batch";
 
 [[nodiscard]] inline bool exceeds_memory(const CaseRecord& record) {
   return std::ranges::count(record.flags, kExceedsMemory) > 0;
@@ -26,8 +28,14 @@ inline constexpr const char* kNeedsMixedPrecision = "needs_mixed_precision";
   return std::ranges::count(record.flags, kNeedsMixedPrecision) > 0;
 }
 
+/// Returns whether the ranking of a cluster has found that the case sums the job's fp32 gradients
+/// in 16 bits.
+[[nodiscard]] inline bool rounds_gradients(const CaseRecord& record) {
+  return std::ranges::count(record.flags, kRoundsGradients) > 0;
+}
+
 [[nodiscard]] inline bool is_ranked(const CaseRecord& record) {
-  return !lacks_its_gather(record) && !lacks_mixed_precision(record);
+  return !lacks_its_gather(record) && !lacks_mixed_precision(record) && !rounds_gradients(record);
 }
 
 }  // namespace mergewise

@@ -228,16 +228,23 @@ json probes_json(const std::vector<Probe>& probes) {
   return out;
 }
 
+json step_pair_json(const StepPair& steps) {
+  return {{"predicted_ns", number(steps.predicted_ns)},
+          {"without_slowdown_ns", number(steps.without_slowdown_ns)}};
+}
+
 void add_simulated_keys(json& out, const CaseRecord& record) {
   if (record.latency_us) out["latency_us"] = *record.latency_us;
   if (record.sent_bytes) out["sent_bytes"] = number(*record.sent_bytes);
   if (record.compression_ns) out["compression_ns"] = number(*record.compression_ns);
   if (record.without_slowdown_ns) out["without_slowdown_ns"] = number(*record.without_slowdown_ns);
   if (const auto& hook = record.with_hook) {
-    out["with_hook"] = {{"compressor", hook->compressor},
-                        {"predicted_ns", number(hook->predicted_ns)},
-                        {"without_slowdown_ns", number(hook->without_slowdown_ns)}};
+    out["with_hook"] = step_pair_json(hook->steps);
+    out["with_hook"]["compressor"] = hook->compressor;
+    if (hook->uncompressed) out["with_hook"]["uncompressed"] = step_pair_json(*hook->uncompressed);
   }
+  if (const auto& assumed = record.assumed)
+    out["assumed"] = {{"values", assumed->values}, {"remarks", assumed->remarks}};
   if (record.one_node) out["one_node"] = true;
   if (record.memory) out["memory"] = to_json(*record.memory);
   if (!record.traffic.empty()) out["collectives"] = to_json(record.traffic);

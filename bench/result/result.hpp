@@ -36,7 +36,7 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 
 /// Counts the releases that changed what a run plans or executes for the same config. Comparisons
 /// need it to tell such a change from a regression.
-inline constexpr int kResultMethod = 8;
+inline constexpr int kResultMethod = 9;
 /// Before this method, NCCL's `uneven_shards` was "grouped" unless the config said otherwise.
 inline constexpr int kMethodOfPaddingInPlace = 6;
 /// The flag of a case whose plan has `search_limited`.
@@ -138,11 +138,24 @@ struct PeakMemory {
   }
 };
 
-/// The predicted step of DDP's default buckets with PyTorch's hook for 16-bit gradients.
-struct HookStep {
-  std::string compressor;  ///< "bf16" or "fp16"
+/// The predicted steps of one plan, if communication slows compute down and if it does not.
+struct StepPair {
   Nanoseconds predicted_ns = 0;
   Nanoseconds without_slowdown_ns = 0;
+};
+
+/// DDP's default buckets with PyTorch's hook for 16-bit gradients.
+struct HookStep {
+  std::string compressor;  ///< "bf16" or "fp16"
+  StepPair steps{};
+  /// Those of DDP's default without any compressor, if the case has one. Older results lack them.
+  std::optional<StepPair> uncompressed{};
+};
+
+/// What the description of a simulated job leaves open.
+struct Assumptions {
+  std::vector<std::string> values{};   ///< flags or keys with their values, in backticks
+  std::vector<std::string> remarks{};  ///< whole sentences
 };
 
 struct CaseRecord {
@@ -213,7 +226,8 @@ struct CaseRecord {
   std::string topology{};
   bool one_node = false;  ///< Simulated: all ranks share a node, so `gbps` has no effect.
   std::optional<double> latency_us{};  ///< Simulated: of one message on that network.
-  std::optional<double> sent_bytes{};  ///< Simulated: by one rank in a step.
+  /// By one rank in a step. A measured case with a compressor has that count in `compression`.
+  std::optional<double> sent_bytes{};
   /// Simulated: what compression and decompression take of the compute stream in a step.
   std::optional<Nanoseconds> compression_ns{};
   std::optional<Nanoseconds> bound_ns{};  ///< That is iteration_bound().
@@ -232,10 +246,11 @@ struct CaseRecord {
   std::optional<RatioFit> ratio_fit{};                 ///< only if the config asks for a ratio
 
   std::optional<DType> gathered_dtype{};  ///< of its plan; older results lack it
-  /// Only the ranking of a cluster has these. The first is the step of the plan that the strategy
-  /// makes if communication does not slow compute. The second belongs to DDP's default.
+  /// Only the ranking of a cluster has these. The first is the step of its plan if communication
+  /// does not slow compute. The others belong to DDP's default.
   std::optional<Nanoseconds> without_slowdown_ns{};
   std::optional<HookStep> with_hook{};
+  std::optional<Assumptions> assumed{};
 
   /// Where Result::earlier has the case, if a resumed run kept it.
   std::optional<std::size_t> earlier_index{};

@@ -119,6 +119,11 @@ std::vector<MeasuredSpan> stored_spans(const json& spans, const MergePlan& plan)
   return read;
 }
 
+StepPair step_pair(const json& document) {
+  return {.predicted_ns = document.at("predicted_ns"),
+          .without_slowdown_ns = document.at("without_slowdown_ns")};
+}
+
 void read_simulated_keys(CaseRecord& record, const json& document) {
   const auto number = [&](const char* key) {
     return document.contains(key) ? optional_number(document, key) : std::nullopt;
@@ -127,9 +132,16 @@ void read_simulated_keys(CaseRecord& record, const json& document) {
   record.latency_us = number("latency_us");
   record.compression_ns = number("compression_ns");
   record.without_slowdown_ns = number("without_slowdown_ns");
-  if (const auto hook = document.find("with_hook"); hook != document.end())
-    record.with_hook =
-        HookStep{hook->at("compressor"), hook->at("predicted_ns"), hook->at("without_slowdown_ns")};
+  record.sent_bytes = number("sent_bytes");
+  if (const auto hook = document.find("with_hook"); hook != document.end()) {
+    record.with_hook = HookStep{.compressor = hook->at("compressor"), .steps = step_pair(*hook)};
+    if (hook->contains("uncompressed"))
+      record.with_hook->uncompressed = step_pair(hook->at("uncompressed"));
+  }
+  if (const auto assumed = document.find("assumed"); assumed != document.end()) {
+    record.assumed = Assumptions{.values = assumed->at("values").get<std::vector<std::string>>(),
+                                 .remarks = assumed->at("remarks").get<std::vector<std::string>>()};
+  }
   record.compression_modelled_on = document.value("compression_modelled_on", "");
   if (const auto parts = document.find("predicted_parts"); parts != document.end()) {
     record.predicted.comm_busy_ns = number_or_nan(*parts, "busy_ns");

@@ -146,6 +146,7 @@ json cluster_entry_json(const ClusterEntry& entry) {
           {"place", or_null(entry.place)},
           {"needs", name_of(entry.needs)},
           {"half_weights", entry.half_weights},
+          {"bytes_per_parameter", or_null(entry.bytes_per_parameter)},
           {"cases", entry.cases},
           {"changes", std::move(changes)},
           {"score", change_pair_json(entry.score)}};
@@ -154,7 +155,15 @@ json cluster_entry_json(const ClusterEntry& entry) {
 json cluster_ranking_json(const ClusterRanking& ranking) {
   json rows = json::array();
   for (const ClusterEntry& entry : ranking.entries) rows.push_back(cluster_entry_json(entry));
+  json groups = json::array();
+  for (const EntryGroup& group : ranking.groups)
+    groups.push_back({{"heading", group.heading}, {"rows", group.entries}});
   return {{"title", ranking.title},
+          {"baseline_name", ranking.baseline_name},
+          {"assumed", ranking.assumed},
+          {"groups", std::move(groups)},
+          {"advised_for_ddp", or_null(ranking.changes_ddp ? ranking.best_for_ddp : std::nullopt)},
+          {"advised_beyond_ddp", or_null(ranking.beyond_ddp)},
           {"outcome", id_among(std::array{"winner", "leading_group", "hardly_matters", "unranked"},
                                ranking.outcome)},
           {"baselines", ranking.baselines},

@@ -51,26 +51,25 @@ ScreenTable models_table(const ClusterRanking& ranking, std::span<const CaseReco
 
 ScreenRow entry_row(const ClusterRanking& ranking, const ClusterEntry& entry,
                     std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  const auto score = [&](double change) {
-    return entry.place && entry.cases == ranking.baselines ? "baseline" : change_text(change);
-  };
-  // The hook has the cases of DDP's default, whose overlap is not its own.
-  const bool is_hook = entry.kind == ClusterEntry::Kind::kLossy;
+  const CaseRecord& first = cases[entry.cases.front()];
+  const bool is_baseline = entry.place && entry.cases == ranking.baselines;
+  const auto score = [&](double change) { return is_baseline ? "baseline" : change_text(change); };
   const auto hidden = StepEvidence(cases, true).mean_of(entry.cases, [&](const CaseRecord& record) {
     return verdict.rows[static_cast<std::size_t>(&record - cases.data())].hidden;
   });
-  return {.cells = {entry.label, entry.place ? std::to_string(*entry.place) : "-",
-                    score(entry.score.with_slowdown), score(entry.score.without_slowdown),
-                    hidden_text(is_hook ? std::nullopt : hidden, std::nullopt)},
-          .footnotes = footnotes_of(cases, verdict, entry.cases)};
+  const std::string label =
+      is_baseline ? case_name(first, verdict.rows[entry.cases.front()]) : entry.label;
+  // The hook has the cases of DDP's default, whose overlap is not its own.
+  ScreenRow row{.cells = {label, entry.place ? std::to_string(*entry.place) : "-",
+                          score(entry.score.with_slowdown), score(entry.score.without_slowdown),
+                          hidden_text(entry.is_hook ? std::nullopt : hidden, std::nullopt)},
+                .footnotes = footnotes_of(cases, verdict, entry.cases)};
+  if (entry.half_weights && first.strategy == "fsdp") row.footnotes.insert(Footnote::kBatchNorms);
+  return row;
 }
 
 ScreenTable entries_table(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
                           const StrategyVerdict& verdict) {
-  RowGroup placed;
-  RowGroup others;
-  for (const ClusterEntry& entry : ranking.entries)
-    (entry.place ? placed : others).rows.push_back(entry_row(ranking, entry, cases, verdict));
   ScreenTable table{
       .columns = {{.heading = "strategy", .kind = ColumnKind::kText},
                   {.heading = "place", .terms = {Term::kPlace}},
@@ -78,32 +77,45 @@ ScreenTable entries_table(const ClusterRanking& ranking, std::span<const CaseRec
                   {.heading = "if it\n"
                               "does not"},
                   {.heading = "hidden", .kind = ColumnKind::kOptional, .terms = {Term::kHidden}}},
-      .groups = {std::move(placed)}};
-  if (!others.rows.empty()) table.groups.push_back(std::move(others));
+      .groups = {}};
+  for (const EntryGroup& group : ranking.groups) {
+    RowGroup& shown = table.groups.emplace_back(RowGroup{.heading = group.heading});
+    for (const std::size_t index : group.entries)
+      shown.rows.push_back(entry_row(ranking, ranking.entries[index], cases, verdict));
+  }
   return table;
 }
 
 // `place` begins each finding.
-void add_entries(ScreenVerdict& made, const ClusterRanking& ranking, const CaseRecord& first,
-                 const std::string& place) {
-  made.entries.push_back(
-      {.subject = verdict_subject(first.compressor), .finding = place + leaders_text(ranking)});
-  if (ranking.entries.empty() || ranking.entries.back().kind != ClusterEntry::Kind::kLossy) return;
-  const ChangePair& hook = ranking.entries.back().score;
-  made.entries.push_back(
-      {.subject = "16 bits (lossy)",
-       .finding =
-           fmt::format("{}PyTorch's hook is at {} with the slowdown and {} without.", place,
-                       change_text(hook.with_slowdown), change_text(hook.without_slowdown))});
+void add_entries(ScreenVerdict& made, const ClusterRanking& ranking,
+                 std::span<const CaseRecord> cases, const std::string& place) {
+  made.entries.push_back({.subject = verdict_subject(cases[ranking.first_case].compressor),
+                          .finding = place + lossless_finding(ranking, cases)});
+  const std::string lossy = lossy_finding(ranking, cases);
+  if (!lossy.empty())
+    made.entries.push_back({.subject = "16 bits (lossy)", .finding = place + lossy});
+}
+
+// Clusters that share their assumptions have them once.
+std::string assumed_lines(const StrategyVerdict& verdict, std::span<const CaseRecord> cases) {
+  const std::string& first = verdict.clusters.front().assumed;
+  if (std::ranges::count(verdict.clusters, first, &ClusterRanking::assumed) ==
+      std::ssize(verdict.clusters))
+    return first;
+  std::vector<std::string> lines;
+  for (const ClusterRanking& ranking : verdict.clusters)
+    lines.push_back("On " + cluster_name(cases[ranking.first_case]) + ": " + ranking.assumed);
+  return join(lines, "\n");
 }
 
 }  // namespace
 
 Screen cluster_screen(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   const bool has_several = verdict.clusters.size() > 1;
-  Screen screen{.verdict = {.baseline = "DDP's default"}};
+  Screen screen{.verdict = {.baseline = verdict.clusters.front().baseline_name}};
   screen.conditions.device = "Simulated, nothing was run.";
   if (!has_several) screen.conditions.job = verdict.clusters.front().title + ".";
+  screen.conditions.assumed = assumed_lines(verdict, cases);
   std::vector<std::string> left_out;
   for (const ClusterRanking& ranking : verdict.clusters) {
     const CaseRecord& first = cases[ranking.first_case];
@@ -113,9 +125,9 @@ Screen cluster_screen(std::span<const CaseRecord> cases, const StrategyVerdict& 
       if (has_several) screen.tables.back().title = ranking.title + ":";
       screen.tables.push_back(entries_table(ranking, cases, verdict));
     }
-    if (first.compressor != "none")
+    if (ranking.baseline_name != screen.verdict.baseline)
       screen.verdict.baseline = "DDP's default with the same compressor";
-    add_entries(screen.verdict, ranking, first, place);
+    add_entries(screen.verdict, ranking, cases, place);
     for (const std::string& note : ranking.notes) left_out.push_back(place + note);
   }
   screen.warnings[Warning::kLeftOutOfScore] = join(left_out, " ");

@@ -32,7 +32,7 @@ const char* meaning_of(Term term) {
     case Term::kScoreIntervalOfLaunches:
       return "+/-: the 95 % interval of that mean between the launches";
     case Term::kPredictedScore:
-      return "changes: geometric means over the models, against DDP's default";
+      return "changes: geometric means over the models, against the baseline";
     case Term::kPlace:
       return "place: strategies that are too close to tell apart share it";
     case Term::kHidden:
@@ -55,6 +55,8 @@ const char* meaning_of(Footnote footnote) {
       return "needs the experimental defer_updates";
     case Footnote::kOtherRuntime:
       return "needs another runtime than DDP";
+    case Footnote::kBatchNorms:
+      return "needs the statistics of batch norms in 16 bits too";
     case Footnote::kMixedPrecision:
       break;
   }
@@ -70,7 +72,8 @@ std::string hanging(const std::string& start, const std::string& text) {
 
 std::string conditions_block(const Conditions& conditions) {
   std::string text;
-  for (const std::string& line : {conditions.device, conditions.compute_and_link, conditions.job}) {
+  for (const std::string& line :
+       {conditions.device, conditions.compute_and_link, conditions.job, conditions.assumed}) {
     if (!line.empty()) text += line + "\n";
   }
   return fit_to_terminal(text);

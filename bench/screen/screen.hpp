@@ -18,6 +18,7 @@ struct Conditions {
   std::string device{};
   std::string compute_and_link{};
   std::string job{};
+  std::string assumed{};  ///< what a prediction was not told; a line for each cluster that differs
 };
 
 struct VerdictEntry {

@@ -28,7 +28,7 @@ enum class Term {
 };
 
 /// What a strategy asks of a training. A footnote has the same number in every output.
-enum class Footnote { kNoClipping = 1, kDeferUpdates, kOtherRuntime, kMixedPrecision };
+enum class Footnote { kNoClipping = 1, kDeferUpdates, kOtherRuntime, kMixedPrecision, kBatchNorms };
 
 struct ScreenColumn {
   enum class Kind {

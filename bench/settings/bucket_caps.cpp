@@ -8,7 +8,6 @@
 #include "bench/verdict/baseline.hpp"
 
 #include <algorithm>
-#include <cmath>
 
 namespace mergewise {
 namespace {
@@ -20,18 +19,6 @@ struct CapRange {
 };
 
 Bytes truncated_bytes(double mebibytes) { return static_cast<Bytes>(mebibytes * kMebibyte); }
-
-// Seven decimals tell all bytes apart.
-double roundest_mebibytes(const CapRange& range) {
-  const double low = static_cast<double>(range.low) / kMebibyte;
-  for (int decimals = 0; decimals <= 7; ++decimals) {
-    const double scale = std::pow(10.0, decimals);
-    const double rounded = std::ceil(low * scale) / scale;
-    const Bytes bytes = truncated_bytes(rounded);
-    if (bytes >= range.low && bytes <= range.high) return rounded;
-  }
-  return low;
-}
 
 }  // namespace
 
@@ -76,10 +63,11 @@ std::vector<Bytes> shortest_caps(const TimeModel& model, const std::vector<std::
   }
   std::vector<Bytes> caps;
   caps.reserve(ranges.size());
-  for (const CapRange& range : ranges) caps.push_back(truncated_bytes(roundest_mebibytes(range)));
+  for (const CapRange& range : ranges)
+    caps.push_back(truncated_bytes(roundest_mebibytes(range.low, range.high)));
   return caps;
 }
 
-double cap_mebibytes(Bytes cap) { return roundest_mebibytes({cap, cap}); }
+double cap_mebibytes(Bytes cap) { return roundest_mebibytes(cap, cap); }
 
 }  // namespace mergewise

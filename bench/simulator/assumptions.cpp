@@ -6,24 +6,35 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <iterator>
+
 namespace mergewise {
 namespace {
 
-std::string assumed_inputs_text(const Job& job) {
-  const SimulatedWorkload& workload = job.workload;
+std::vector<std::string> assumed_values(const Job& job) {
   std::vector<std::string> assumed;
   for (const auto& [input, field] : job.fields) {
     if (field.origin == Origin::kAssumed && !field.value.empty())
       assumed.push_back(job.spelling(input, field.value));
   }
+  return assumed;
+}
+
+// Some of the sentences may be empty.
+std::vector<std::string> hardware_remarks(const Job& job) {
+  const SimulatedWorkload& workload = job.workload;
   std::vector<std::string> sentences;
-  if (!assumed.empty()) sentences.push_back("Assumed: " + join(assumed) + ".");
-  if (workload.arithmetic.empty() && job.is_given(JobInput::kGpu)) {
+  if (workload.arithmetic.empty() && job.is_given(JobInput::kGpu))
     sentences.emplace_back("The layer times are the file's, whatever the GPU.");
-  }
   if (workload.unfitted)
     sentences.emplace_back("This GPU's speed is not fitted to published runs.");
-  return join(sentences, " ");
+  sentences.push_back(links_text(job));
+  if (workload.profile.includes_slowdown && job.ranks > 1) {
+    sentences.emplace_back(
+        "The layer times were measured during communication, so no slowdown is added.");
+  }
+  return sentences;
 }
 
 std::string parameters_text(std::int64_t count) {
@@ -74,13 +85,20 @@ std::string present_setting_text(const Job& job) {
                      job.training.assumes_sharding ? ", as DDP is too large" : "");
 }
 
+Assumptions open_assumptions(const Job& job, const Simulation& simulation) {
+  Assumptions assumed{.values = assumed_values(job), .remarks = hardware_remarks(job)};
+  assumed.remarks.push_back(job.workload.model_warning);
+  assumed.remarks.push_back(doubt_of(simulation, job.workload));
+  std::erase(assumed.remarks, "");
+  return assumed;
+}
+
 std::string assumptions_of(const Job& job, const StepFit& fit) {
   const SimulatedWorkload& workload = job.workload;
-  std::vector<std::string> sentences{fit.layers, assumed_inputs_text(job), links_text(job)};
-  if (workload.profile.includes_slowdown && job.ranks > 1) {
-    sentences.emplace_back(
-        "The layer times were measured during communication, so no slowdown is added.");
-  }
+  const std::vector<std::string> values = assumed_values(job);
+  std::vector<std::string> sentences{fit.layers};
+  if (!values.empty()) sentences.push_back("Assumed: " + join(values) + ".");
+  std::ranges::move(hardware_remarks(job), std::back_inserter(sentences));
   sentences.push_back(trained_text(workload));
   sentences.push_back(workload.model_warning);
   if (workload.model && workload.model->recorded)

@@ -11,6 +11,10 @@ namespace mergewise {
 /// Returns sentences such as "Assumed: --batch 1, --gpu v100.". The job must have a network.
 [[nodiscard]] std::string assumptions_of(const Job& job, const StepFit& fit);
 
+/// Returns those assumptions in parts that a ranking can merge over its jobs. It leaves out the
+/// number of parameters.
+[[nodiscard]] Assumptions open_assumptions(const Job& job, const Simulation& simulation);
+
 /// Returns a case of the job as its title names it. That leaves out a fitted rate, which is a
 /// finding.
 [[nodiscard]] CaseRecord as_described(CaseRecord record, const Job& job, const StepFit& fit);

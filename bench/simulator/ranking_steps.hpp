@@ -11,13 +11,21 @@ namespace mergewise {
 /// Returns the same network, on which communication does not slow compute down.
 [[nodiscard]] SimulatedNetwork without_slowdown(SimulatedNetwork network);
 
-/// Gives DDP's default its steps with PyTorch's 16-bit hook in place of the scenario's compressor.
-/// It does nothing if the gradients have 16 bits already, or if a cost is unknown.
-void add_hook_steps(std::span<CaseRecord> records, const Simulation& simulation,
-                    const Scenario& scenario);
+/// Gives each case its step without the slowdown. `unslowed` has the same cases, planned on the
+/// network without_slowdown(). Where the two plans differ, the case keeps the one whose worse
+/// change against DDP's default is better. All cases must still have their plans.
+void keep_safer_plans(std::span<CaseRecord> records, std::span<const CaseRecord> unslowed,
+                      const Scenario& scenario);
 
-/// Flags the cases of a config that gather 16-bit weights on a cluster that computes in 32 bits.
-void flag_missing_mixed_precision(std::span<CaseRecord> records, const Simulation& simulation,
-                                  const Scenario& scenario);
+/// Gives DDP's default the job's assumptions, and its steps with PyTorch's 16-bit hook in place of
+/// the scenario's compressor. There is no hook if the gradients have 16 bits already, or if a cost
+/// is unknown.
+void complete_baseline(std::span<CaseRecord> records, const Simulation& simulation,
+                       const Scenario& scenario);
+
+/// Flags the cases of a config that cannot be compared with the others as they stand, such as those
+/// that gather 16-bit weights on a cluster that computes in 32 bits.
+void flag_unequal_cases(std::span<CaseRecord> records, const Simulation& simulation,
+                        const Scenario& scenario);
 
 }  // namespace mergewise

@@ -6,6 +6,7 @@
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/plan_export/framework_rules.hpp"
 #include "bench/settings/bucket_caps.hpp"
 #include "bench/simulator/memory_fit.hpp"
@@ -68,7 +69,7 @@ Candidate candidate_with(const ChoiceConfig& rule, const Scenario& scenario,
   const MergePlan plan = plan_of(model, setting);
   for (const auto& [name, value] : plan.tuned.values()) setting.rule->options.set(name, value);
   Candidate candidate{
-      .setting = setting, .step_ns = predict_iteration(model, plan), .buckets = plan.ends().size()};
+      .setting = setting, .step_ns = predict_iteration(model, plan), .buckets = bucket_count(plan)};
   candidate.compute_ns = model.accumulating() + model.forward() +
                          model.ready(model.tensor_count() - 1) + update_time(model, plan) +
                          scenario.workload->profile.update(model.bytes(0, model.tensor_count()));

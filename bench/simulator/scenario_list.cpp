@@ -3,36 +3,49 @@
 
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/simulator/job.hpp"
+#include "bench/simulator/ranking_entries.hpp"
 
 #include <algorithm>
 
 namespace mergewise {
 namespace {
 
-std::vector<ChoiceConfig> completed_strategies(const Simulation& simulation, const Profile& profile,
-                                               const std::vector<ChoiceConfig>& listed) {
-  std::vector<ChoiceConfig> strategies = cases_of(profile, listed, {}).strategies;
+// All jobs of a ranking need the same entries.
+bool has_only_fp32_gradients(const Simulation& simulation) {
+  return std::ranges::all_of(simulation.workloads, [](const SimulatedWorkload& workload) {
+    return workload.profile.grad_dtype == DType::kFloat32;
+  });
+}
+
+std::vector<ChoiceConfig> completed_strategies(const Simulation& simulation,
+                                               const SimulatedWorkload& workload,
+                                               const ChoiceConfig& compressor) {
+  const Profile& profile = workload.profile;
+  const auto own = simulation.strategies_by_compressor.find(compressor.id);
+  const bool has_own = own != simulation.strategies_by_compressor.end();
+  std::vector<ChoiceConfig> strategies =
+      cases_of(profile, has_own ? own->second : simulation.strategies, {}).strategies;
   if (!simulation.networks.empty()) use_nccl_defaults(strategies);
+  if (simulation.ranks_clusters) gather_in_available_type(strategies, workload);
   // The cases of `ddp` and `fsdp` must be the same job as the advice's baseline.
   for (ChoiceConfig& strategy : strategies) {
     if (profile.find_unused_parameters) strategy = with_unused_parameters(strategy);
     if (strategy.id == "fsdp" && !simulation.networks.empty())
       strategy.options = with_framework_defaults(strategy.options, profile, simulation.framework);
   }
+  if (!simulation.ranks_clusters) return strategies;
+  if (compressor.id == "none" && has_only_fp32_gradients(simulation))
+    add_16_bit_reduction(strategies);
+  if (profile.accumulation > 1) std::ranges::for_each(strategies, communicate_once);
   return strategies;
 }
 
 std::vector<CompressorCases> cases_of_workload(const Simulation& simulation,
-                                               const Profile& profile) {
-  const std::vector<ChoiceConfig> general =
-      completed_strategies(simulation, profile, simulation.strategies);
+                                               const SimulatedWorkload& workload) {
   std::vector<CompressorCases> cases;
-  for (const ChoiceConfig& compressor : cases_of(profile, {}, simulation.compressors).compressors) {
-    const auto own = simulation.strategies_by_compressor.find(compressor.id);
-    const bool has_own = own != simulation.strategies_by_compressor.end();
-    cases.push_back(
-        {compressor, has_own ? completed_strategies(simulation, profile, own->second) : general});
-  }
+  for (const ChoiceConfig& compressor :
+       cases_of(workload.profile, {}, simulation.compressors).compressors)
+    cases.push_back({compressor, completed_strategies(simulation, workload, compressor)});
   return cases;
 }
 
@@ -64,7 +77,7 @@ std::vector<Scenario> scenarios_of(const Simulation& simulation,
 
 ScenarioList::ScenarioList(const Simulation& simulation) {
   for (const SimulatedWorkload& workload : simulation.workloads)
-    cases_.push_back(cases_of_workload(simulation, workload.profile));
+    cases_.push_back(cases_of_workload(simulation, workload));
   scenarios_ = scenarios_of(simulation, cases_);
   scale_to_ratios(simulation.ratio_rule);
 }

@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/simulator/memory_fit.hpp"
 #include "bench/simulator/sharding/checkpointing_code.hpp"
 #include "bench/simulator/sharding/peak_memory.hpp"
@@ -109,7 +110,7 @@ class ShardingSearch {
     Candidate candidate{FsdpSetting{sharding, model.grad_dtype()}, step.timeline.iteration_ns};
     candidate.compute_ns = step.timeline.compute_ns;
     candidate.traffic = std::move(step.traffic);
-    candidate.buckets = plan.ends().size();
+    candidate.buckets = bucket_count(plan);
     PeakMemory& memory = candidate.peak.emplace(
         sharding.unit_bytes > 0 ? fsdp_memory(workload_, sharding)
                                 : memory_.at(sharding.shard_ranks).peak(sharding));

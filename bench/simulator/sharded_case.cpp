@@ -2,13 +2,10 @@
 #include "bench/simulator/sharded_case.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/cost/measured_cluster.hpp"
 #include "bench/simulator/sharding/mesh_costs.hpp"
 #include "bench/strategies/fsdp.hpp"
 
 #include <fmt/format.h>
-
-#include <algorithm>
 
 namespace mergewise {
 
@@ -41,25 +38,6 @@ void require_arithmetic(const Sharding& sharding, const SimulatedWorkload& workl
       fmt::format("strategy 'fsdp' has param_dtype={}, but the layer times of '{}' are those of {} "
                   "tensors: set the workload's `arithmetic` instead",
                   name_of(sharding.param_dtype), workload.profile.name, name_of(modeled)));
-}
-
-bool sends_unmeasured_units(const MergePlan& plan, const TimeModel& model, const Cluster& cluster) {
-  const Sharding& sharding = plan.sharding.value();
-  // No imported log has several groups that communicate at the same time.
-  if (sharding.replicas > 1) return !cluster.measurements.empty();
-  std::vector<std::int64_t> units{0};  // Their elements, with the root first.
-  for (std::size_t index = 0; index < plan.groups.size() / 2; ++index) {
-    const Group& group = plan.groups[index];
-    (group.in_root ? units.front() : units.emplace_back()) +=
-        (model.bytes(group.begin, group.end) + group.padding) / model.wire().element_bytes();
-  }
-  const int ranks = sharding.shard_ranks;
-  return std::ranges::any_of(units, [&](std::int64_t elements) {
-    return is_scaled(cluster, Collective::kAllGather, ranks,
-                     elements / ranks * size_of(sharding.param_dtype)) ||
-           is_scaled(cluster, Collective::kReduceScatter, ranks,
-                     elements * size_of(sharding.reduce_dtype));
-  });
 }
 
 }  // namespace mergewise

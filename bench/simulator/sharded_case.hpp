@@ -21,8 +21,4 @@ void add_mesh(Profile& profile, const SimulatedWorkload& workload, const Cluster
 /// Throws UnsupportedError if the layer times were modeled for parameters of another size.
 void require_arithmetic(const Sharding& sharding, const SimulatedWorkload& workload);
 
-/// Returns whether a plan with a Sharding sends anything that the cluster's measurements lack.
-[[nodiscard]] bool sends_unmeasured_units(const MergePlan& plan, const TimeModel& model,
-                                          const Cluster& cluster);
-
 }  // namespace mergewise

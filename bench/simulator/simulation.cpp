@@ -9,9 +9,11 @@
 #include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/simulator/job.hpp"
 #include "bench/simulator/memory_fit.hpp"
+#include "bench/simulator/ranking_entries.hpp"
 #include "bench/simulator/ranking_steps.hpp"
 #include "bench/simulator/scenario_list.hpp"
 #include "bench/simulator/sent_bytes.hpp"
@@ -131,29 +133,27 @@ bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
 // Returns whether the cluster has measurements, but some message's time is extrapolated from them.
 bool sends_unmeasured(const MergePlan& plan, const TimeModel& model, const Scenario& scenario) {
   if (scenario.network == nullptr || scenario.network->cluster.measurements.empty()) return false;
-  if (plan.sharding) return sends_unmeasured_units(plan, model, scenario.network->cluster);
+  const Cluster& cluster = scenario.network->cluster;
   const WireFormat& wire = model.wire();
+  // No imported log has several groups that communicate at the same time.
+  if (plan.sharding && plan.sharding->replicas > 1) return true;
+  const auto scaled = [&](Collective collective, Bytes bytes) {
+    return is_scaled(cluster, collective, scenario.ranks, bytes);
+  };
+  if (wire.dense()) {
+    return std::ranges::any_of(messages_of(model, plan), [&](const Message& message) {
+      // The norm's few bytes cost only the latency, which every measurement includes.
+      return message.bytes > kNormBytes && scaled(message.collective, message.input_bytes());
+    });
+  }
   // nccl-tests has no test of the hierarchical exchange's rounds between nodes.
-  if (is_hierarchical(wire.spec(), scenario.network->cluster, scenario.ranks)) return true;
-  return std::any_of(plan.groups.begin(), plan.groups.end(), [&](const Group& group) {
-    const auto scaled = [&](Collective collective, Bytes bytes) {
-      return is_scaled(scenario.network->cluster, collective, scenario.ranks, bytes);
-    };
+  if (is_hierarchical(wire.spec(), cluster, scenario.ranks)) return true;
+  return std::ranges::any_of(plan.groups, [&](const Group& group) {
     const Bytes message = model.wire_bytes(group.begin, group.end);
-    if (wire.spec().bits != 0) {
-      const Bytes share = share_bytes(wire, message, scenario.ranks);
-      return scaled(Collective::kAllToAll, share * scenario.ranks) ||
-             scaled(Collective::kAllGather, share);
-    }
-    if (!wire.dense()) return scaled(model.collective(), message / wire.messages());
-    const Bytes bytes = model.bytes(group.begin, group.end) + group.padding;
-    if (plan.chunking) {
-      const Bytes chunk = plan.chunking->partition;
-      return scaled(group.collective, std::min(bytes, chunk)) ||
-             scaled(group.collective, bytes % chunk);
-    }
-    const Bytes share = group.collective == Collective::kAllGather ? scenario.ranks : 1;
-    return scaled(group.collective, (bytes + share - 1) / share);
+    if (wire.spec().bits == 0) return scaled(model.collective(), message / wire.messages());
+    const Bytes share = share_bytes(wire, message, scenario.ranks);
+    return scaled(Collective::kAllToAll, share * scenario.ranks) ||
+           scaled(Collective::kAllGather, share);
   });
 }
 
@@ -196,6 +196,17 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     if (const auto* typed = dynamic_cast<const ObstacleError*>(&reason))
       record.obstacle = typed->obstacle();
   }
+}
+
+// Only FSDP has a setting to fall back to: the ranking's needs more memory than the config's.
+void plan_within_memory(CaseRecord& record, const ChoiceConfig& entry, const Scenario& scenario,
+                        const TimeModel& model, Optima& optima, bool compact) {
+  const CaseRecord blank = record;
+  plan(record, entry.options, scenario, model, optima, compact);
+  const auto smaller = exceeds_memory(record) ? communicating_as_named(entry) : std::nullopt;
+  if (!smaller) return;
+  record = blank;
+  plan(record, smaller->options, scenario, model, optima, compact);
 }
 
 // Returns whether the result is small enough to be complete. For each tensor, a case stores at
@@ -311,7 +322,7 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact, bool
       plan_in_order_of_registration(simulated, record, strategies[i].options, scenario, profile,
                                     optima, compact);
     } else if (i < strategies.size()) {
-      plan(record, strategies[i].options, scenario, model, optima, compact);
+      plan_within_memory(record, strategies[i], scenario, model, optima, compact);
     } else {
       add_own_plan(record, runner.plan(simulation.commands[i - strategies.size()], profile),
                    scenario, model, optima, compact);
@@ -326,24 +337,20 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact, bool
     for (const CaseRecord& record : simulated.records) records.push_back(&record);
     simulated.candidates = candidates_of(simulation, scenario, model, known_plans(records));
   }
-  if (compact) {
-    drop_plans(simulated);
-  } else {
-    simulated.profile = std::move(profile);
-  }
+  if (!compact) simulated.profile = std::move(profile);
   return simulated;
 }
 
-// Every strategy plans again, because it would be calibrated on the cluster as that really is.
-void add_ranking_steps(std::vector<CaseRecord>& records, Scenario scenario,
+// Every strategy plans again, because nobody knows which of the two networks it would find.
+void add_ranking_steps(std::vector<CaseRecord>& records, const Scenario& scenario, bool compact,
                        const Simulation& simulation, CommandRunner& runner) {
-  add_hook_steps(records, simulation, scenario);
   const SimulatedNetwork network = without_slowdown(*scenario.network);
-  scenario.network = &network;
+  Scenario unslowed = scenario;
+  unslowed.network = &network;
   const SimulatedScenario again =
-      simulate_scenario(scenario, /*compact=*/true, /*advises=*/false, simulation, runner);
-  for (std::size_t i = 0; i < records.size(); ++i)
-    records[i].without_slowdown_ns = again.records[i].predicted_ns;
+      simulate_scenario(unslowed, compact, /*advises=*/false, simulation, runner);
+  keep_safer_plans(records, again.records, scenario);
+  complete_baseline(records, simulation, scenario);
 }
 
 // Calls work(0) .. work(count - 1) on the threads. It rethrows the exception with the lowest index,
@@ -415,9 +422,10 @@ Result simulate(const Simulation& simulation, int threads) {
   std::vector<SimulatedScenario> simulated(scenarios.size());
   in_parallel(scenarios.size(), threads, [&](std::size_t i) {
     simulated[i] = simulate_scenario(scenarios[i], compact, simulation.advises, simulation, runner);
-    flag_missing_mixed_precision(simulated[i].records, simulation, scenarios[i]);
     if (simulation.ranks_clusters)
-      add_ranking_steps(simulated[i].records, scenarios[i], simulation, runner);
+      add_ranking_steps(simulated[i].records, scenarios[i], compact, simulation, runner);
+    flag_unequal_cases(simulated[i].records, simulation, scenarios[i]);
+    if (compact) drop_plans(simulated[i]);
   });
   Result result;
   result.name = simulation.name;

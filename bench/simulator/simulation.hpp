@@ -46,6 +46,7 @@ struct SimulatedWorkload {
   std::string model_id{};       ///< what build_model() takes to build it with another input
   std::string model_warning{};  ///< what the model lacks of the user's job
   MemoryConfig memory{};
+  bool has_bf16 = true;   ///< It is false if the GPU is known to lack that type.
   bool unfitted = false;  ///< whether the GPU of modeled layer times was fitted to no published run
   /// What a micro-batch would take at the GPU's peak rate. It is 0 without modeled layer times.
   Nanoseconds peak_ns = 0;

@@ -78,7 +78,9 @@ SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateC
           ? from_profile(workload.profile, config.uses_own_costs() && !config.link)
           : from_workload(load_workload(workload, "").workload, "");
   if (config.accelerator_names.size() == 1) {
-    simulated.kernels = kernels_on(config.accelerators.front(), config);
+    const std::string& gpu = config.accelerators.front();
+    simulated.kernels = kernels_on(gpu, config);
+    simulated.has_bf16 = load_accelerator(gpu, accelerators_directory()).bf16 != nullptr;
   }
   return simulated;
 }
@@ -157,6 +159,7 @@ SimulatedWorkload modeled_on_gpu(const WorkloadConfig& named,
       from_workload(times, names_a_file(id) ? std::filesystem::path(id).stem().string() : id);
   const Accelerator& used = in_arithmetic(device, *model, named.arithmetic);
   workload.kernels = kernels_on(id, config);
+  workload.has_bf16 = device.bf16 != nullptr;
   workload.unfitted = !device.fitted;
   workload.arithmetic = used.arithmetic;
   workload.peak_ns = time_at_peak(

@@ -77,6 +77,7 @@ std::string scenario_text(const CaseRecord& record) {
 std::string case_remarks(const CaseRecord& record, const CaseRow& row) {
   std::vector<std::string> remarks;
   if (exceeds_memory(record)) remarks.emplace_back("exceeds memory");
+  if (rounds_gradients(record)) remarks.emplace_back("lossy");
   if (!is_ranked(record)) remarks.emplace_back("not ranked");
   std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
   if (std::ranges::count(record.flags, kSearchLimitFlag) > 0) remarks.emplace_back("search limit");

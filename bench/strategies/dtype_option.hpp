@@ -10,6 +10,7 @@
 namespace mergewise::detail {
 
 inline constexpr const char* kParamDtype = "param_dtype";
+inline constexpr const char* kReduceDtype = "reduce_dtype";
 
 [[nodiscard]] inline OptionSpec dtype_option(const char* name, const char* summary) {
   return {.name = name,
@@ -17,6 +18,10 @@ inline constexpr const char* kParamDtype = "param_dtype";
           .summary = summary,
           .default_value = std::string("auto"),
           .choices = {"auto", "fp32", "bf16", "fp16"}};
+}
+
+[[nodiscard]] inline bool names_16_bits(const Options& options, const char* name) {
+  return options.is_word(name, "bf16") || options.is_word(name, "fp16");
 }
 
 [[nodiscard]] inline DType chosen_dtype(const Options& complete, const char* name,

@@ -18,7 +18,6 @@ namespace {
 constexpr const char* kReshard = "reshard_after_forward";
 constexpr const char* kReshardAfterBackward = "reshard_after_backward";
 constexpr const char* kShardRanks = "shard_ranks";
-constexpr const char* kReduceDtype = "reduce_dtype";
 constexpr const char* kGradientSync = "sync";
 constexpr const char* kCheckpointing = "checkpointing";
 constexpr const char* kUnitBytes = "unit_bytes";
@@ -66,7 +65,7 @@ std::vector<OptionSpec> fsdp2_options() {
       detail::dtype_option(
           detail::kParamDtype,
           "the type of the gathered parameters; auto: the type in which the layers compute"),
-      detail::dtype_option(kReduceDtype, "the type of the reduction; auto: the gradients'"),
+      detail::dtype_option(detail::kReduceDtype, "the type of the reduction; auto: the gradients'"),
       word_option(kCheckpointing,
                   "true: each block repeats its forward pass, and saves only its input",
                   {"false", "true"}),
@@ -100,7 +99,7 @@ Sharding sharding_of(const TimeModel& model, const Options& complete, int ranks)
   Sharding sharding;
   sharding.param_dtype = detail::chosen_dtype(complete, detail::kParamDtype,
                                               model.param_dtype().value_or(model.grad_dtype()));
-  sharding.reduce_dtype = detail::chosen_dtype(complete, kReduceDtype, model.grad_dtype());
+  sharding.reduce_dtype = detail::chosen_dtype(complete, detail::kReduceDtype, model.grad_dtype());
   sharding.shard_ranks = shard_ranks_of(complete).value_or(ranks);
   if (ranks % sharding.shard_ranks != 0) {
     throw UnsupportedError(

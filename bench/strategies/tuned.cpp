@@ -3,6 +3,7 @@
 // with the evaluator.
 #include "bench/strategies/tuned.hpp"
 
+#include "bench/core/size_list.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/size_search.hpp"
 
@@ -68,8 +69,12 @@ MergePlan Tuned::do_plan(const Task& task) const {
     const bool better = time < winner.time * (1 - task.evaluator.noise());
     if (&caps == &best.front() || better) winner = {caps.size, time};
   }
-  MergePlan plan = capped_plan(model, winner.cap).plan;
+  const SizedPlan chosen = capped_plan(model, winner.cap);
+  MergePlan plan = chosen.plan;
   plan.strategy = id();
+  // A cap of one byte gives the buckets of 0, which users would take for no limit.
+  plan.tuned.set(kBucketCapMb, roundest_mebibytes(std::max<Bytes>(winner.cap, 1),
+                                                  chosen.next_size.value_or(kMostBytes) - 1));
   if (task.decisions != nullptr) {
     const std::string name = fmt::format("the best of {} caps", tried);
     Bytes bucket = 0;

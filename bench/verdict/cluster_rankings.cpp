@@ -2,6 +2,7 @@
 #include "bench/verdict/cluster_rankings.hpp"
 
 #include "bench/result/memory_flags.hpp"
+#include "bench/verdict/cluster_choice.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -35,9 +36,34 @@ bool has_both_steps(const CaseRecord& record) {
          !lacks_its_gather(record);
 }
 
-ChangePair changes_against(const CaseRecord& baseline, Nanoseconds slowed, Nanoseconds unslowed) {
-  return {slowed / baseline.predicted_ns.value() - 1,
-          unslowed / baseline.without_slowdown_ns.value() - 1};
+StepPair steps_of(const CaseRecord& record) {
+  return {.predicted_ns = record.predicted_ns.value(),
+          .without_slowdown_ns = record.without_slowdown_ns.value()};
+}
+
+ChangePair changes_against(const StepPair& baseline, const StepPair& steps) {
+  return {.with_slowdown = steps.predicted_ns / baseline.predicted_ns - 1,
+          .without_slowdown = steps.without_slowdown_ns / baseline.without_slowdown_ns - 1};
+}
+
+// An all-reduce is a reduce-scatter and an all-gather, of four bytes each.
+constexpr int kAllReducedBytes = 8;
+
+bool counts_bytes(const CaseRecord& baseline) {
+  return baseline.grad_dtype == DType::kFloat32 && baseline.compressor == "none" &&
+         baseline.sent_bytes > 0;
+}
+
+std::optional<int> bytes_per_parameter(const ClusterEntry& entry, const ClusterRanking& ranking,
+                                       std::span<const CaseRecord> cases) {
+  std::vector<double> shares;
+  for (std::size_t job = 0; job < entry.cases.size(); ++job) {
+    const CaseRecord& baseline = cases[ranking.baselines[job]];
+    if (!counts_bytes(baseline)) return std::nullopt;
+    const double sent = cases[entry.cases[job]].sent_bytes.value_or(0);
+    shares.push_back(entry.is_hook ? 0.5 : sent / baseline.sent_bytes.value());
+  }
+  return static_cast<int>(std::lround(kAllReducedBytes * mean(shares)));
 }
 
 ChangePair geometric_means(const std::vector<ChangePair>& changes) {
@@ -60,25 +86,29 @@ void add_strategy_entry(ClusterRanking& ranking, std::span<const CaseRecord> cas
     const CaseRecord& record = cases[index];
     if (!has_both_steps(record)) return ranking.left_out_strategies.push_back(index);
     entry.cases.push_back(index);
-    entry.changes.push_back(changes_against(cases[job->baseline.value()],
-                                            record.predicted_ns.value(),
-                                            record.without_slowdown_ns.value()));
+    entry.changes.push_back(
+        changes_against(steps_of(cases[job->baseline.value()]), steps_of(record)));
     entry.needs = std::max(entry.needs, record.needs);
     entry.half_weights = entry.half_weights || rows[index].half_weights;
-    if (lacks_mixed_precision(record)) entry.kind = ClusterEntry::Kind::kNeedsMixedPrecision;
   }
+  const auto in_any_job = [&](bool (*holds)(const CaseRecord&)) {
+    return std::ranges::any_of(entry.cases, [&](std::size_t index) { return holds(cases[index]); });
+  };
+  if (in_any_job(rounds_gradients)) entry.kind = ClusterEntry::Kind::kLossy;
+  if (in_any_job(lacks_mixed_precision)) entry.kind = ClusterEntry::Kind::kNeedsMixedPrecision;
   entry.score = geometric_means(entry.changes);
   ranking.entries.push_back(std::move(entry));
 }
 
 void add_hook_entry(ClusterRanking& ranking, std::span<const CaseRecord> cases) {
-  ClusterEntry entry{.label = "", .kind = ClusterEntry::Kind::kLossy, .cases = ranking.baselines};
+  ClusterEntry entry{
+      .label = "", .kind = ClusterEntry::Kind::kLossy, .is_hook = true, .cases = ranking.baselines};
   for (const std::size_t index : ranking.baselines) {
     const std::optional<HookStep>& hook = cases[index].with_hook;
     if (!hook) return;
     entry.label = "ddp with the " + hook->compressor + " hook";
     entry.changes.push_back(
-        changes_against(cases[index], hook->predicted_ns, hook->without_slowdown_ns));
+        changes_against(hook->uncompressed.value_or(steps_of(cases[index])), hook->steps));
   }
   entry.score = geometric_means(entry.changes);
   ranking.entries.push_back(std::move(entry));
@@ -93,7 +123,18 @@ bool is_near_the_best(const ClusterEntry& entry, const std::vector<ClusterEntry>
   return is_near(&ChangePair::with_slowdown) || is_near(&ChangePair::without_slowdown);
 }
 
-// The leading group shares the first place, the leading group of the others the next, and so on.
+bool always_loses(const ClusterEntry& entry) {
+  return std::min(entry.score.with_slowdown, entry.score.without_slowdown) > 0;
+}
+
+// Whoever reads the leaders as safe choices must not end up slower than with DDP's default.
+bool leads(const ClusterEntry& entry, const std::vector<ClusterEntry>& rivals) {
+  const bool is_unsafe = always_loses(entry) && !std::ranges::all_of(rivals, always_loses);
+  return !is_unsafe && is_near_the_best(entry, rivals);
+}
+
+// The leading group shares the first place, the best of the others and those near it the next, and
+// so on.
 void give_places(std::vector<ClusterEntry>& entries) {
   const auto is_open = [](const ClusterEntry& entry) {
     return entry.kind == ClusterEntry::Kind::kPlaced && !entry.place;
@@ -102,13 +143,14 @@ void give_places(std::vector<ClusterEntry>& entries) {
   while (std::ranges::any_of(entries, is_open)) {
     std::vector<ClusterEntry> rivals;
     std::ranges::copy_if(entries, std::back_inserter(rivals), is_open);
+    const std::size_t place = placed - rivals.size() + 1;
+    const auto takes_place = place == 1 ? leads : is_near_the_best;
     for (ClusterEntry& entry : entries) {
-      if (is_open(entry) && is_near_the_best(entry, rivals))
-        entry.place = placed - rivals.size() + 1;
+      if (is_open(entry) && takes_place(entry, rivals)) entry.place = place;
     }
   }
   std::ranges::stable_sort(entries, {}, [](const ClusterEntry& entry) {
-    return std::tuple(entry.kind, entry.place, entry.score.with_slowdown);
+    return std::tuple(entry.kind, entry.is_hook, entry.place, entry.score.with_slowdown);
   });
 }
 
@@ -140,7 +182,10 @@ ClusterRanking rank_cluster(std::span<const CaseRecord> cases, std::span<const C
   for (std::size_t position = 0; position < scored.front()->cases.size(); ++position)
     add_strategy_entry(ranking, cases, rows, scored, position);
   add_hook_entry(ranking, cases);
+  for (ClusterEntry& entry : ranking.entries)
+    entry.bytes_per_parameter = bytes_per_parameter(entry, ranking, cases);
   give_places(ranking.entries);
+  choose_settings(ranking, cases);
   ranking.outcome = outcome_on_cluster(ranking.entries);
   return ranking;
 }
@@ -149,8 +194,7 @@ ClusterRanking rank_cluster(std::span<const CaseRecord> cases, std::span<const C
 
 std::vector<ClusterEntry> leading_group(const std::vector<ClusterEntry>& entries) {
   std::vector<ClusterEntry> group = entries;
-  std::erase_if(group,
-                [&](const ClusterEntry& entry) { return !is_near_the_best(entry, entries); });
+  std::erase_if(group, [&](const ClusterEntry& entry) { return !leads(entry, entries); });
   return group;
 }
 

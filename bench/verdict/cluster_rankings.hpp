@@ -20,7 +20,8 @@ inline constexpr double kNotableGain = 0.02;
 [[nodiscard]] std::vector<ClusterRanking> rank_clusters(std::span<const CaseRecord> cases,
                                                         const StrategyVerdict& verdict);
 
-/// Returns the entries within kCertainLead of the best under either assumption, in their order.
+/// Returns the entries within kCertainLead of the best under either assumption, in their order,
+/// except for those that lose to DDP's default under both.
 [[nodiscard]] std::vector<ClusterEntry> leading_group(const std::vector<ClusterEntry>& entries);
 
 }  // namespace mergewise

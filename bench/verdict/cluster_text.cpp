@@ -5,11 +5,14 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/memory_flags.hpp"
+#include "bench/verdict/cluster_choice.hpp"
+#include "bench/verdict/cluster_groups.hpp"
 #include "bench/verdict/cluster_rankings.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <map>
 
 namespace mergewise {
@@ -17,18 +20,30 @@ namespace {
 
 using ClusterEntries = std::vector<ClusterEntry>;
 
+// A batch of one keeps the weights, the gradients and the optimizer's state.
+bool fits_at_smaller_batch(const CaseRecord& record, const PeakMemory& memory) {
+  const double of_batch = memory.activations + memory.logits;
+  const double at_one = memory.needed() - of_batch + of_batch / static_cast<double>(record.batch);
+  return at_one <= static_cast<double>(memory.available.value_or(0));
+}
+
 std::string why_unusable(const CaseRecord& record) {
   if (lacks_its_gather(record)) return "its time leaves out the all-gather of the parameters";
   if (!exceeds_memory(record) || !record.memory)
     return record.reason.empty() ? "it has no time under one of the assumptions" : record.reason;
-  return fmt::format("at batch {} it needs {}, and the GPU has {}, so try a smaller --batch",
-                     record.batch, gib_text(record.memory->needed()),
-                     gib_text(static_cast<double>(record.memory->available.value_or(0))));
+  const std::string shortage =
+      fmt::format("at batch {} it needs {}, and the GPU has {}", record.batch,
+                  gib_text(record.memory->needed()),
+                  gib_text(static_cast<double>(record.memory->available.value_or(0))));
+  if (fits_at_smaller_batch(record, *record.memory)) return shortage + ", so try a smaller --batch";
+  return shortage +
+         ". To look for a sharded setting that fits, run `mergewise simulate --model MODEL` with "
+         "the same flags, but without the config";
 }
 
-std::vector<std::string> left_out_notes(const ClusterRanking& ranking,
-                                        std::span<const CaseRecord> cases,
-                                        std::span<const CaseRow> rows) {
+std::vector<std::string> ranking_notes(const ClusterRanking& ranking,
+                                       std::span<const CaseRecord> cases,
+                                       std::span<const CaseRow> rows) {
   std::map<std::string, std::vector<std::string>> by_reason;
   for (const std::size_t index : ranking.left_out_jobs)
     by_reason[why_unusable(cases[index])].push_back(cases[index].workload);
@@ -37,38 +52,75 @@ std::vector<std::string> left_out_notes(const ClusterRanking& ranking,
   std::vector<std::string> notes;
   for (const auto& [reason, names] : by_reason)
     notes.push_back(fmt::format("The ranking leaves out {}: {}.", join_with_and(names), reason));
+  std::vector<std::string> frequent;
+  for (const ClusterEntry& entry : ranking.entries) {
+    const bool sends_often = std::ranges::any_of(entry.cases, [&](std::size_t index) {
+      return std::ranges::count(cases[index].flags, kSendsEachMicroBatch) > 0;
+    });
+    if (sends_often) frequent.push_back("`" + entry.label + "`");
+  }
+  if (!frequent.empty()) {
+    notes.push_back(fmt::format(
+        "With {}, FSDP communicates in each micro-batch, because the memory or the config "
+        "requires it.",
+        join_with_and(frequent)));
+  }
   return notes;
+}
+
+// Merges those of all jobs, including the jobs that are left out.
+std::string assumed_text(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
+  Assumptions all;
+  const auto add_new = [](std::vector<std::string>& known, const std::vector<std::string>& more) {
+    for (const std::string& text : more) {
+      if (std::ranges::count(known, text) == 0) known.push_back(text);
+    }
+  };
+  for (const auto* jobs : {&ranking.baselines, &ranking.left_out_jobs}) {
+    for (const std::size_t index : *jobs) {
+      const Assumptions own = cases[index].assumed.value_or(Assumptions());
+      add_new(all.values, own.values);
+      add_new(all.remarks, own.remarks);
+    }
+  }
+  if (!all.values.empty())
+    all.remarks.insert(all.remarks.begin(), "Assumed: " + join(all.values) + ".");
+  return join(all.remarks, " ");
 }
 
 class ClusterConclusion {
  public:
-  explicit ClusterConclusion(const ClusterRanking& ranking) : ranking_(ranking) {}
+  ClusterConclusion(const ClusterRanking& ranking, std::span<const CaseRecord> cases)
+      : ranking_(ranking), cases_(cases) {}
 
   [[nodiscard]] std::vector<std::string> sentences() const {
     if (ranking_.entries.empty()) return {"No job could be ranked."};
-    std::vector<std::string> all{lead(), weights(), for_ddp(), hook()};
+    std::vector<std::string> all{action(), lead(), weights(), lossy()};
+    if (!all.back().empty()) all.back() += " Rounding the gradients is lossy, and has no place.";
     std::erase(all, "");
     return all;
   }
 
-  [[nodiscard]] std::string leaders() const {
+  [[nodiscard]] std::string lossless() const {
     if (ranking_.entries.empty()) return sentences().front();
-    const std::string within_ddp = for_ddp();
-    return lead() + (within_ddp.empty() ? "" : " " + within_ddp);
+    const std::string todo = action();
+    return todo.empty() ? lead() : todo + " " + lead();
+  }
+
+  [[nodiscard]] std::string lossy() const {
+    std::vector<std::string> found;
+    for (const ClusterEntry& entry : ranking_.entries) {
+      if (entry.kind != ClusterEntry::Kind::kLossy) continue;
+      const bool has_own_baseline = entry.is_hook && hook_has_own_baseline(ranking_, cases_);
+      found.push_back(fmt::format(
+          "{} is at {}{}.", entry.is_hook ? "DDP with only PyTorch's 16-bit hook" : name(entry),
+          scores(entry), has_own_baseline ? ", against DDP's default without a compressor" : ""));
+    }
+    return join(found, " ");
   }
 
  private:
   using Outcome = ClusterRanking::Outcome;
-
-  template <typename Predicate>
-  [[nodiscard]] ClusterEntries leaders_among(const Predicate& accepts) const {
-    ClusterEntries entries = ranking_.entries;
-    std::erase_if(entries,
-                  [&](const ClusterEntry& entry) { return !entry.place || !accepts(entry); });
-    std::ranges::stable_sort(entries, {},
-                             [](const ClusterEntry& entry) { return entry.score.with_slowdown; });
-    return leading_group(entries);
-  }
 
   [[nodiscard]] bool is_baseline(const ClusterEntry& entry) const {
     return entry.cases == ranking_.baselines;
@@ -78,7 +130,7 @@ class ClusterConclusion {
   }
 
   [[nodiscard]] std::string name(const ClusterEntry& entry) const {
-    return is_baseline(entry) ? "DDP's default" : "`" + entry.label + "`";
+    return is_baseline(entry) ? ranking_.baseline_name : "`" + entry.label + "`";
   }
 
   [[nodiscard]] static std::string scores(const ClusterEntry& entry) {
@@ -87,24 +139,73 @@ class ClusterConclusion {
                        change_text(entry.score.without_slowdown));
   }
 
-  [[nodiscard]] std::string best_of(const ClusterEntries& group) const {
-    std::string text = name(group.front());
-    if (!is_baseline(group.front())) text += ", at " + scores(group.front());
-    if (group.size() == 1) return text;
-    return text + fmt::format(" ({} within {:.0f} points)", counted(std::ssize(group) - 1, "other"),
-                              100 * kCertainLead);
+  // The mean may gain although one model loses, which must then keep its default.
+  [[nodiscard]] std::string caps_to_set(const ClusterEntry& entry) const {
+    std::vector<std::string> caps;
+    for (std::size_t job = 0; job < entry.cases.size(); ++job) {
+      if (worse_of(entry.changes[job]) >= 0) continue;
+      const CaseRecord& record = cases_[entry.cases[job]];
+      caps.push_back(fmt::format("`bucket_cap_mb={}`", single_cap_mb(record).value_or(0)));
+      if (entry.cases.size() > 1) caps.back() += " for " + job_label(entry, record);
+    }
+    return join_with_and(caps);
+  }
+
+  [[nodiscard]] std::string job_label(const ClusterEntry& entry, const CaseRecord& record) const {
+    const auto namesakes = std::ranges::count_if(
+        entry.cases, [&](std::size_t index) { return cases_[index].workload == record.workload; });
+    return namesakes > 1 ? fmt::format("{} at batch {}", record.workload, record.batch)
+                         : record.workload;
+  }
+
+  [[nodiscard]] std::string change_in_ddp(const ClusterEntry& entry) const {
+    const CaseRecord& first = cases_[entry.cases.front()];
+    if (single_cap_mb(first)) {
+      return fmt::format("set {}: {} is at {}.", caps_to_set(entry), name(entry), scores(entry));
+    }
+    return fmt::format(
+        "use the buckets of {}, which are at {}. `mergewise plan RESULT --strategy {} --export "
+        "ddp` prints them.",
+        name(entry), scores(entry), first.strategy);
+  }
+
+  [[nodiscard]] std::string keep_ddp() const {
+    std::string text = "keep " + ranking_.baseline_name;
+    if (!ranking_.best_for_ddp) return text + ".";
+    text += fmt::format(": no other buckets for DDP gain {:.0f} % under both assumptions.",
+                        100 * kNotableGain);
+    const ClusterEntry& best = ranking_.entries[*ranking_.best_for_ddp];
+    const std::optional<double> cap = single_cap_mb(cases_[best.cases.front()]);
+    if (!cap || best.cases.size() > 1) return text;
+    return text + fmt::format(" With `bucket_cap_mb={}`, DDP is at {}.", *cap, scores(best));
+  }
+
+  [[nodiscard]] std::string action() const {
+    if (ranking_.outcome == Outcome::kUnranked) return "";
+    std::string within = ranking_.changes_ddp
+                             ? change_in_ddp(ranking_.entries[ranking_.best_for_ddp.value()])
+                             : keep_ddp();
+    if (!ranking_.beyond_ddp) {
+      within.front() = static_cast<char>(std::toupper(within.front()));
+      return within;
+    }
+    const ClusterEntry& other = ranking_.entries[*ranking_.beyond_ddp];
+    const std::string tuned =
+        other.cases.size() == 1 ? options_text(cases_[other.cases.front()].tuned) : "";
+    return fmt::format("If your training can follow it, use {}{}, which is at {}. Otherwise {}",
+                       name(other), tuned.empty() ? "" : " with `" + tuned + "`", scores(other),
+                       within);
   }
 
   [[nodiscard]] std::string lead() const {
-    constexpr std::size_t kMaxNamed = 6;
+    constexpr std::size_t kMaxNamed = 4;
     const ClusterEntry& first = ranking_.entries.front();
     if (ranking_.outcome == Outcome::kUnranked)
-      return "No other strategy was ranked against DDP's default.";
+      return fmt::format("No other strategy was ranked against {}.", ranking_.baseline_name);
     if (ranking_.outcome == Outcome::kHardlyMatters) {
       return fmt::format(
-          "Merging hardly matters on this cluster: no ranked strategy gains {:.0f} % over DDP's "
-          "default.",
-          100 * kNotableGain);
+          "Merging hardly matters on this cluster: no ranked strategy gains {:.0f} % over {}.",
+          100 * kNotableGain, ranking_.baseline_name);
     }
     if (ranking_.outcome == Outcome::kWinner)
       return fmt::format("{} is predicted to be the fastest, at {}.", name(first), scores(first));
@@ -117,36 +218,33 @@ class ClusterConclusion {
         100 * kCertainLead, join_with_and(names, kMaxNamed));
   }
 
+  [[nodiscard]] std::string best_with_own_types() const {
+    ClusterEntries entries = ranking_.entries;
+    std::erase_if(entries,
+                  [](const ClusterEntry& entry) { return !entry.place || entry.half_weights; });
+    std::ranges::stable_sort(entries, {},
+                             [](const ClusterEntry& entry) { return entry.score.with_slowdown; });
+    const ClusterEntries group = leading_group(entries);
+    std::string text = name(group.front());
+    if (!is_baseline(group.front())) text += ", at " + scores(group.front());
+    if (group.size() == 1) return text;
+    return text + fmt::format(" ({} within {:.0f} points)", counted(std::ssize(group) - 1, "other"),
+                              100 * kCertainLead);
+  }
+
   [[nodiscard]] std::string weights() const {
     const auto half = std::ranges::find_if(ranking_.entries, &ClusterEntry::half_weights);
     if (half == ranking_.entries.end()) return "";
-    if (!half->place)
+    if (half->kind == ClusterEntry::Kind::kNeedsMixedPrecision)
       return "16-bit weights need mixed precision. These layers compute in 32 bits, so those "
              "entries have no place.";
     std::string text = "16-bit weights need mixed precision.";
     if (!has_gains()) return text;
-    const auto full = leaders_among([](const ClusterEntry& entry) { return !entry.half_weights; });
-    return text + fmt::format(" The fastest that sends only fp32 is {}.", best_of(full));
-  }
-
-  [[nodiscard]] std::string for_ddp() const {
-    const auto suits_ddp = [](const ClusterEntry& entry) { return entry.needs == PlanNeeds::kDdp; };
-    const ClusterEntries group = leaders_among(suits_ddp);
-    if (!has_gains() || suits_ddp(ranking_.entries.front()) || group.empty() ||
-        is_baseline(group.front()))
-      return "";
-    return fmt::format("The fastest that DDP can follow is {}.", best_of(group));
-  }
-
-  [[nodiscard]] std::string hook() const {
-    const ClusterEntry& last = ranking_.entries.back();
-    if (last.kind != ClusterEntry::Kind::kLossy) return "";
-    return fmt::format(
-        "DDP with only PyTorch's 16-bit hook is at {}. It is lossy, and has no place.",
-        scores(last));
+    return text + fmt::format(" The fastest that sends only fp32 is {}.", best_with_own_types());
   }
 
   const ClusterRanking& ranking_;
+  std::span<const CaseRecord> cases_;
 };
 
 }  // namespace
@@ -160,15 +258,24 @@ std::string cluster_name(const CaseRecord& record) {
   return text + requested_ratio_text(record.ratio_fit);
 }
 
-std::string leaders_text(const ClusterRanking& ranking) {
-  return ClusterConclusion(ranking).leaders();
+std::string lossless_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
+  return ClusterConclusion(ranking, cases).lossless();
+}
+
+std::string lossy_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
+  return ClusterConclusion(ranking, cases).lossy();
 }
 
 void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict) {
-  ranking.title = "Predicted ranking on " + cluster_name(cases[ranking.first_case]);
-  ranking.conclusion = ClusterConclusion(ranking).sentences();
-  ranking.notes = left_out_notes(ranking, cases, verdict.rows);
+  const CaseRecord& first = cases[ranking.first_case];
+  ranking.title = "Predicted ranking on " + cluster_name(first);
+  ranking.baseline_name = "DDP's default";
+  if (first.compressor != "none") ranking.baseline_name += " with " + first.compressor;
+  ranking.assumed = assumed_text(ranking, cases);
+  ranking.groups = entry_groups(ranking, cases);
+  ranking.conclusion = ClusterConclusion(ranking, cases).sentences();
+  ranking.notes = ranking_notes(ranking, cases, verdict.rows);
 }
 
 }  // namespace mergewise

@@ -9,14 +9,18 @@
 
 namespace mergewise {
 
-/// Sets the ranking's title, conclusion and notes.
+/// Sets the members of the ranking that are printed as they are.
 void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict);
 
 /// Names the ranks, GPU, network, compressor and ratio of the ranking that has this case.
 [[nodiscard]] std::string cluster_name(const CaseRecord& record);
 
-/// Returns the conclusion's sentences on the leaders, and on the fastest that DDP can follow.
-[[nodiscard]] std::string leaders_text(const ClusterRanking& ranking);
+/// These return the conclusion's sentences on what to set and on the leaders, and those on the rows
+/// that round gradients. The latter may be "".
+[[nodiscard]] std::string lossless_finding(const ClusterRanking& ranking,
+                                           std::span<const CaseRecord> cases);
+[[nodiscard]] std::string lossy_finding(const ClusterRanking& ranking,
+                                        std::span<const CaseRecord> cases);
 
 }  // namespace mergewise

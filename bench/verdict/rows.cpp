@@ -6,6 +6,7 @@
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/strategies/ddp.hpp"
@@ -196,7 +197,7 @@ void add_launch(CaseRow& row, const CaseRecord& record) {
   for (const std::string& flag : record.flags) add_if_new(row.flags, flag);
   for (const std::string& cause : distrust_causes(record)) add_if_new(row.distrust, cause);
   for (const auto& [name, value] : record.tuned.values()) add_if_new(row.tuned[name], value);
-  if (!record.plan.groups.empty()) add_if_new(row.buckets, record.plan.ends().size());
+  if (!record.plan.groups.empty()) add_if_new(row.buckets, bucket_count(record.plan));
   // A large simulation drops its plans, but has their predictions.
   if (!record.plan.groups.empty() || record.predicted_ns)
     row.needs = std::max(row.needs.value_or(PlanNeeds::kDdp), record.needs);

@@ -3,6 +3,7 @@
 
 #include "bench/core/table.hpp"
 #include "bench/core/text.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/comparisons.hpp"
 #include "bench/result/trust.hpp"
@@ -81,7 +82,7 @@ std::string sweep_table(const SweptRecords& records, const std::string& label) {
     if (!record->not_used.empty()) remarks += record->sweep + ": " + record->not_used + "\n";
   }
   return fmt::format("\nWhat overlap costs with {}, {}\n{}{}{}", label,
-                     counted(first.plan.ends().size(), "bucket"), format_table(head, rows), remarks,
+                     counted(bucket_count(first.plan), "bucket"), format_table(head, rows), remarks,
                      sends ? "" : "One GPU sends nothing, so no setting is named the best.\n");
 }
 

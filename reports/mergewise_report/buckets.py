@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from mergewise_report import metrics
 from mergewise_report.conditions import has_real_compute
 from mergewise_report.results import Case, Result
-from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.units import DASH, number, plural, ratio, size
 
 MAX_DRAWN = 64  # More buckets would be narrower than the gaps between them.
@@ -44,7 +43,12 @@ def of_row(row: metrics.Row, result: Result) -> BucketRow:
     )
     listed = ", ".join(map(size, sizes)) if len(sizes) <= MAX_LISTED else f"{size(min(sizes))} to {size(max(sizes))}"
     return BucketRow(
-        row.name, len(ends), parts, listed or DASH, number(samples_per_s(case, result)), number(bus_gbps(case))
+        name=row.name,
+        count=next(iter(case.row.buckets), len(ends)),
+        parts=parts,
+        sizes=listed or DASH,
+        samples_per_s=number(samples_per_s(case, result)),
+        bus_gbps=number(bus_gbps(case)),
     )
 
 
@@ -74,5 +78,5 @@ def bus_gbps(case: Case) -> float | None:
     if case.compression:
         sent = case.compression.sent_bytes or case.compression.planned_sent_bytes
     else:
-        sent = all_reduce_bytes(case.workload.bytes or 0, ranks)
+        sent = case.sent_bytes
     return ratio(8 * sent, case.breakdown.busy_ns) if sent else None

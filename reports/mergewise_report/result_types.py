@@ -212,8 +212,8 @@ class Case:
 
     @property
     def is_ranked(self) -> bool:
-        """False if the case's time leaves out communication that it needs, or if its job lacks mixed precision."""
-        return {"gather_not_counted", "needs_mixed_precision"}.isdisjoint(self.flags)
+        """False if its time leaves out communication, if its job lacks mixed precision, or if it rounds gradients."""
+        return {"gather_not_counted", "needs_mixed_precision", "rounds_gradients"}.isdisjoint(self.flags)
 
     @property
     def bounded_messages(self) -> str:

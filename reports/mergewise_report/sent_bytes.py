@@ -9,7 +9,7 @@ def all_reduce_bytes(size: float, ranks: int) -> float:
 
 
 def sent_bytes(case: Node) -> float | None:
-    """Returns None for a case that sent nothing, and for a compressed or sharded one whose file lacks the count."""
+    """Returns the stored count. An older result has none, and gets one only if it sent nothing but whole gradients."""
     if (stored := case.get("sent_bytes").number()) is not None:
         return float(stored)
     if not (compression := case.get("compression")).is_null():
@@ -17,14 +17,14 @@ def sent_bytes(case: Node) -> float | None:
         return counted
     ranks = (not case["link"].is_null() and case["link"].get("ranks").whole()) or case["ranks"].whole()
     size = case["workload"]["bytes"].whole()
-    if (
-        not ranks
-        or size is None
-        or case["status"].value not in ("ok", "partial")
-        or case["compressor"].value != "none"
-        or case["strategy"].value == "fsdp"
-        or not case["plan"].is_null()
-        and case["plan"].get("zero_waits").value
-    ):
+    is_timed_uncompressed = case["status"].value in ("ok", "partial") and case["compressor"].value == "none"
+    if not ranks or size is None or not is_timed_uncompressed or not _sends_only_gradients(case):
         return None
     return all_reduce_bytes(size, ranks)  # A reduce-scatter and an all-gather send as much.
+
+
+def _sends_only_gradients(case: Node) -> bool:
+    """False for a plan that gathers another type, shards its parameters, or follows ZeRO."""
+    plan = case["plan"]
+    has_other_messages = not plan.is_null() and any(plan.get(key).value for key in ("gather_dtype", "zero_waits"))
+    return case["strategy"].value != "fsdp" and not has_other_messages

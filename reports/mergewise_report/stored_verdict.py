@@ -19,6 +19,7 @@ from mergewise_report.verdict import (
     ChangePair,
     ClusterEntry,
     ClusterRanking,
+    EntryGroup,
     GainCause,
     Headline,
     Needs,
@@ -194,12 +195,23 @@ def _headline(node: Node, ranked: set[int]) -> Headline:
 
 def _cluster(node: Node, timed: set[int], count: int) -> ClusterRanking:
     baselines = tuple(_case(item, timed, "a timed case") for item in node["baselines"].items())
+    rows = tuple(_cluster_entry(item, len(baselines), count) for item in node["rows"].items())
+    groups = tuple(_entry_group(item, len(rows)) for item in node.get("groups").items())
     return ClusterRanking(
         title=node["title"].required_text(),
         baselines=baselines,
-        rows=tuple(_cluster_entry(item, len(baselines), count) for item in node["rows"].items()),
+        rows=rows,
         conclusion=tuple(item.required_text() for item in node["conclusion"].items()),
         notes=tuple(item.required_text() for item in node["notes"].items()),
+        groups=groups or (EntryGroup(heading="", rows=tuple(range(len(rows)))),),
+        baseline_name=node.get("baseline_name").text(),
+        assumed=node.get("assumed").text(),
+    )
+
+
+def _entry_group(node: Node, rows: int) -> EntryGroup:
+    return EntryGroup(
+        heading=node["heading"].text(), rows=tuple(item.index(rows, "rows") for item in node["rows"].items())
     )
 
 

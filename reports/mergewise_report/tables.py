@@ -127,7 +127,7 @@ def plans(section):
         found.append(
             (
                 row.name,
-                f"{len(plan.groups):,}",
+                f"{next(iter(row.case.row.buckets), len(plan.groups)):,}",
                 size(sizes[0]) if sizes else DASH,
                 size(min(sizes)) if sizes else DASH,
                 size(max(sizes)) if sizes else DASH,

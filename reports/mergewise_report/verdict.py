@@ -157,6 +157,14 @@ class ClusterEntry:
 
 
 @dataclass(frozen=True)
+class EntryGroup:
+    """Rows that send the same bytes."""
+
+    heading: str
+    rows: tuple[int, ...]  # They are indices into ClusterRanking.rows.
+
+
+@dataclass(frozen=True)
 class ClusterRanking:
     """The predicted ranking of a config's strategies on one cluster."""
 
@@ -165,6 +173,9 @@ class ClusterRanking:
     rows: tuple[ClusterEntry, ...]
     conclusion: tuple[str, ...]
     notes: tuple[str, ...]
+    groups: tuple[EntryGroup, ...]  # Each row is in one of them.
+    baseline_name: str = ""  # Older results lack this and the assumptions.
+    assumed: str = ""
 
 
 @dataclass(frozen=True)

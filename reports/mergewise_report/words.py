@@ -31,6 +31,8 @@ FLAGS = {
     "plan_sensitive": "plan depends on uncertain costs",
     "zero_waits_left_out": "ZeRO's waits and its all-gather are left out",
     "needs_mixed_precision": "not ranked, because 16-bit weights need mixed precision",
+    "rounds_gradients": "not ranked, because it rounds the gradients to 16 bits",
+    "sends_each_micro_batch": "communicates in each micro-batch",
     "gather_not_counted": "not ranked, because its time leaves out the all-gather",
     "exceeds_memory": "does not fit into the GPU's memory",
 }

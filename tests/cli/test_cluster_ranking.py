@@ -77,8 +77,8 @@ def test_the_conclusion_claims_only_a_clear_lead(predict, hardware, strategies, 
 @pytest.mark.parametrize(("arithmetic", "kind"), [("fp32", "needs_mixed_precision"), ("bf16", "placed")])
 def test_half_weights_have_a_place_only_under_mixed_precision(predict, arithmetic, kind):
     _, result, (ranking,) = predict(*SLOW, *RESNET, "--arithmetic", arithmetic, "--strategy", "fsdp,megatron")
-    assert [case["gathered_dtype"] for case in result["cases"][1:]] == ["fp32", "bf16"] * 2
-    halves = [(row["kind"], bool(row["place"])) for row in ranking["rows"] if row["half_weights"]]
+    assert [case["gathered_dtype"] for case in result["cases"][1:]] == ["fp32", "bf16"] * 2 + ["bf16"]
+    halves = [(row["kind"], bool(row["place"])) for row in ranking["rows"] if row["bytes_per_parameter"] == 6]
     assert halves == [(kind, kind == "placed")] * 2
 
 

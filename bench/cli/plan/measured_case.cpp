@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/planning.hpp"
+#include "bench/result/memory_flags.hpp"
 #include "bench/settings/bucket_caps.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/verdict/step_evidence.hpp"
@@ -167,12 +168,13 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
            record->named_options->values().size() == query.options.values().size();
   });
   prefer(found, [](const CaseRecord* record) { return !gathers_16_bit_weights(*record); });
+  prefer(found, [](const CaseRecord* record) { return !rounds_gradients(*record); });
   if (found.size() > 1) {
     throw InputError(fmt::format("{} has {} plans of '{}': choose one with these flags:{}", file,
                                  found.size(), excerpt(query.strategy), lines_of_flags(found)));
   }
   const CaseRecord& record = *found.front();
-  if (record.plan.groups.empty() || (record.plan.sharded && !record.plan.sharding)) {
+  if (record.plan.groups.empty() || record.plan.kind() == PlanKind::kSharded) {
     throw InputError(
         fmt::format("{} has no whole plan of '{}'{}: make one with --model or --profile", file,
                     excerpt(query.strategy),

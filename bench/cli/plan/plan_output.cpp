@@ -3,6 +3,7 @@
 
 #include "bench/cli/commands.hpp"
 #include "bench/cli/plan/plan_document.hpp"
+#include "bench/core/size_list.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
@@ -11,6 +12,7 @@
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/plan/deferral.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/registry.hpp"
@@ -41,11 +43,9 @@ std::string compressor_text(const Profile& profile) {
 std::string plan_summary(const PlannedCase& planned, const Profile& profile) {
   const Timeline& timeline = planned.timeline;
   const std::string distance = distance_text(planned);
-  // The parts of FSDP's root are one bucket.
-  const auto root_parts =
-      static_cast<std::size_t>(std::ranges::count(planned.plan.groups, true, &Group::in_root) / 2);
-  const std::size_t groups = planned.plan.ends().size() - (root_parts > 0 ? root_parts - 1 : 0);
+  const std::size_t groups = bucket_count(planned.plan);
   const std::string tuned = options_text(planned.plan.tuned);
+  const char* const tuned_as = planned.plan.tuned.contains(kBucketCapMb) ? " to " : ", tuned ";
   const std::string slowed =
       timeline.slowdown_ns >= 1 ? " slowed down by " + human_time(timeline.slowdown_ns) : "";
   return fmt::format(
@@ -53,7 +53,7 @@ std::string plan_summary(const PlannedCase& planned, const Profile& profile) {
       "{}{}{}\n",
       human_time(timeline.compute_ns) + slowed, human_time(timeline.comm_busy_ns),
       human_time(timeline.exposed_ns), planned.plan.strategy,
-      (tuned.empty() ? "" : ", tuned " + tuned) + compressor_text(profile),
+      (tuned.empty() ? "" : tuned_as + tuned) + compressor_text(profile),
       groups == 1 ? "one bucket" : fmt::format("{} buckets", groups), profile.tensors.size(),
       human_time(timeline.iteration_ns), distance.empty() ? "" : ", ", distance);
 }
@@ -66,7 +66,7 @@ std::string bucket_table(const PlannedCase& planned, const TimeModel& model) {
     rows.push_back({fmt::format("{}", i + 1),
                     is_norm(group) ? "the norm" : fmt::format("{}..{}", group.begin, group.end - 1),
                     name_of(group.collective),
-                    human_bytes(is_norm(group) ? kNormBytes : model.bytes(group.begin, group.end)),
+                    human_bytes(buffer_bytes(model, planned.plan, group)),
                     human_time(model.ready(group.end - 1)), human_time(sent[i])});
   }
   return format_table({"bucket", "tensors", "collective", "size", "ready after", "transfer"}, rows,
@@ -75,7 +75,7 @@ std::string bucket_table(const PlannedCase& planned, const TimeModel& model) {
 
 std::string unit_text(const MergePlan& plan, const UnitCollective& sent) {
   std::vector<std::string> ranges;
-  for (const std::size_t bucket : sent.buckets)
+  for (const std::size_t bucket : sent.message.groups)
     ranges.push_back(fmt::format("{}..{}", plan.groups[bucket].begin, plan.groups[bucket].end - 1));
   constexpr std::size_t kMaxRanges = 3;
   if (ranges.size() > kMaxRanges) {
@@ -89,18 +89,19 @@ std::string unit_text(const MergePlan& plan, const UnitCollective& sent) {
 std::string unit_table(const MergePlan& plan, const TimeModel& model) {
   std::vector<std::vector<std::string>> rows;
   for (const UnitCollective& sent : fsdp_collectives(model, plan)) {
-    rows.push_back({unit_text(plan, sent), name_of(sent.collective), human_bytes(sent.bytes),
-                    std::to_string(sent.calls),
-                    human_time(static_cast<double>(sent.calls) * sent.duration)});
+    const Message& message = sent.message;
+    rows.push_back({unit_text(plan, sent), name_of(message.collective), human_bytes(message.bytes),
+                    std::to_string(message.calls),
+                    human_time(static_cast<double>(message.calls) * sent.duration)});
   }
   return format_table({"tensors", "collective", "size", "calls", "transfer"}, rows, 2);
 }
 
 nlohmann::json units_json(const MergePlan& plan, const TimeModel& model) {
   nlohmann::json all = nlohmann::json::array();
-  for (const UnitCollective& sent : fsdp_collectives(model, plan)) {
+  for (const Message& sent : messages_of(model, plan)) {
     all.push_back({{"collective", name_of(sent.collective)},
-                   {"buckets", sent.buckets},
+                   {"buckets", sent.groups},
                    {"bytes", sent.bytes},
                    {"calls", sent.calls}});
   }
@@ -129,8 +130,7 @@ void print_plan(const PlanArguments& arguments, const Options& given, const Plan
     std::string text =
         (planned.plan.sharding ? unit_table(planned.plan, model) : bucket_table(planned, model)) +
         "\n" +
-        (planned.plan.strategy == kDeferredGatherStrategy &&
-                 std::ranges::any_of(planned.plan.groups, is_norm)
+        (planned.plan.kind() == PlanKind::kDeferredGathers
              ? kDeferUpdatesNote
              : needs_note(needs_of(planned.plan), planned.plan.strategy)) +
         (updates_by_bucket(planned.plan) && !model.wire().dense()

@@ -7,6 +7,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/measure/cluster_check/stragglers.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/drift.hpp"
@@ -216,6 +217,13 @@ CaseRecord skipped_record(const SetRecords& of, const SkippedStrategy& left_out)
   return record;
 }
 
+double uncompressed_bytes_sent(const SetRecords& of, const MergePlan& plan) {
+  Profile profile = of.set.costs.profile;
+  // A profile with given costs need not name its ranks.
+  profile.ranks = of.settings.costed_ranks(of.set.asked.ranks);
+  return ring_bytes(messages_of(TimeModel(profile), plan));
+}
+
 CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkResult& benchmark,
                        const GpuClocks& clocks) {
   const RunConfig& config = of.settings.config;
@@ -223,6 +231,8 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
   const BenchmarkCaseResult& measured = benchmark.cases[index];
   CaseRecord record = planned_record(of, strategy);
   set_status(record, measured, benchmark);
+  if (!record.compression && record.status != CaseStatus::kFailed)
+    record.sent_bytes = uncompressed_bytes_sent(of, record.plan);
   record.warmup_ns = measured.warmup_ns;
   record.samples_ns = measured.samples_ns;
   record.rounds = measured.rounds;

@@ -33,9 +33,10 @@ bool gathers_what_it_scatters(const MergePlan& plan, std::size_t backward) {
 bool replayable(const MergePlan& plan, int micro_batches) {
   const std::size_t all = plan.groups.size();
   const std::size_t backward = backward_buckets_of(plan);
-  if (plan.chunking) return false;
-  if (plan.sharded) return plan.sharding && never_stalls(*plan.sharding) && micro_batches == 1;
-  if (norm_index(plan) || plan.zero_waits) return true;
+  const PlanKind kind = plan.kind();
+  if (kind == PlanKind::kChunks || kind == PlanKind::kSharded) return false;
+  if (kind == PlanKind::kFsdp2) return never_stalls(plan.sharding.value()) && micro_batches == 1;
+  if (kind == PlanKind::kDeferredGathers || kind == PlanKind::kZero) return true;
   if (backward == all) return all_are(plan, 0, all, Collective::kAllReduce);
   return all_are(plan, 0, backward, Collective::kReduceScatter) &&
          all_are(plan, backward, all, Collective::kAllGather) &&

@@ -2,6 +2,7 @@
 #include "tests/contract/strategies/strategy_contract.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/plan/messages.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/strategies/registry.hpp"
 #include "tests/contract/strategies/profiles.hpp"
@@ -95,6 +96,41 @@ TEST_P(StrategyContract, CoversEveryByteOncePerPhase) {
     // ZeRO-2 gathers all parameters, although it has all-reduced their gradients.
     EXPECT_EQ(sent[Collective::kAllGather],
               plan.zero_waits ? model.bytes(0, count) : sent[Collective::kReduceScatter]);
+  }
+}
+
+// The defaults, and each word that an option can take instead, alone and with a sharded optimizer.
+std::vector<Options> variants_of(const std::vector<OptionSpec>& specs) {
+  std::vector<Options> variants{{}};
+  const bool shards_update =
+      std::ranges::count(specs, "distributed_optimizer", &OptionSpec::name) > 0;
+  for (const OptionSpec& spec : specs) {
+    for (const std::string& choice : spec.choices) {
+      Options options({{spec.name, choice}});
+      variants.push_back(options);
+      if (shards_update) options.set("distributed_optimizer", std::string("true"));
+      if (shards_update) variants.push_back(options);
+    }
+  }
+  return variants;
+}
+
+TEST_P(StrategyContract, ListsTheMessagesThatThePerformanceModelPrices) {
+  const auto strategy = make_strategy(GetParam());
+  for (const int micro_batches : {1, 3}) {
+    Profile profile = network(24, 7);
+    profile.accumulation = micro_batches;
+    const TimeModel model(profile);
+    for (const Options& options : variants_of(strategy->options())) {
+      const MergePlan plan = strategy->plan(model, options);
+      Nanoseconds priced = 0;
+      for (const Message& message : messages_of(model, plan)) {
+        priced += static_cast<double>(message.calls) *
+                  model.collective_time(message.collective, message.input_bytes());
+      }
+      EXPECT_NEAR(priced, predict(model, plan).comm_busy_ns, kRounding * priced)
+          << ::testing::PrintToString(options.values()) << ", " << micro_batches;
+    }
   }
 }
 

@@ -142,8 +142,8 @@ TEST(Fsdp, ListsTheRootAsOneCollective) {
   std::vector<std::tuple<Collective, std::vector<std::size_t>>> sent;
   Nanoseconds time = 0;
   for (const UnitCollective& one : fsdp_collectives(model, plan)) {
-    sent.emplace_back(one.collective, one.buckets);
-    time += static_cast<double>(one.calls) * one.duration;
+    sent.emplace_back(one.message.collective, one.message.groups);
+    time += static_cast<double>(one.message.calls) * one.duration;
   }
   const auto gather = Collective::kAllGather;
   const auto scatter = Collective::kReduceScatter;
