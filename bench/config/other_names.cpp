@@ -6,12 +6,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <vector>
+#include <utility>
 
 namespace mergewise {
 namespace {
 
-// The first entry counts whose flag or key is valid where the name was typed.
+// The first entry counts whose flag or key is valid where the name was typed. Beside `advice`,
+// those two only select the commands and the maps for which it holds.
 struct OtherName {
   std::string_view typed;   // ids between spaces
   std::string_view flag{};  // may have a value after a space
@@ -34,7 +35,7 @@ constexpr OtherName kOtherNames[] = {
     {.typed = "n count iters steps samples max_samples", .key = "max"},
     {.typed = "min_samples min_iters min_iterations",
      .flag = "samples",
-     .advice = "every case gets at least 10 samples, and --samples sets their maximum"},
+     .advice = "a steady case stops after 10 samples, and --samples sets their maximum"},
     {.typed = "r runs min_runs max_runs num_runs repeat repeats repetitions reps trials",
      .flag = "launches"},
     {.typed = "runs repeat repeats repetitions trials launches",
@@ -69,6 +70,7 @@ constexpr OtherName kOtherNames[] = {
     {.typed = "bandwidth gbps network network_gbps latency network_latency_us",
      .flag = "link",
      .key = "link"},
+    {.typed = "e maxbytes", .flag = "largest"},
     {.typed = "b e minbytes maxbytes",
      .flag = "samples",
      .advice = "the model sets the sizes of the messages: --batch sets its batch, and `mergewise "
@@ -125,13 +127,21 @@ bool is_other_name(const std::string& id) {
   return std::ranges::any_of(kOtherNames, [&](const OtherName& entry) { return lists(entry, id); });
 }
 
-const OtherName* entry_for(const std::string& id, std::string_view OtherName::*meant,
-                           std::span<const std::string> valid) {
-  const auto* found = std::ranges::find_if(kOtherNames, [&](const OtherName& entry) {
-    const std::string_view name = (entry.*meant).substr(0, (entry.*meant).find(' '));
-    return lists(entry, id) && std::ranges::count(valid, name) > 0;
-  });
+template <typename Applies>
+const OtherName* entry_for(const std::string& id, const Applies& applies) {
+  const auto* found = std::ranges::find_if(
+      kOtherNames, [&](const OtherName& entry) { return lists(entry, id) && applies(entry); });
   return found == std::end(kOtherNames) ? nullptr : found;
+}
+
+bool applies_to_command(const OtherName& entry, std::span<const CommandFlag> flags) {
+  const std::size_t space = entry.flag.find(' ');
+  const auto flag = std::ranges::find(flags, entry.flag.substr(0, space), &CommandFlag::name);
+  if (flag == flags.end()) return false;
+  if (!entry.advice.empty()) return true;
+  const bool takes_value = space == std::string_view::npos || flag->choices.empty() ||
+                           std::ranges::count(flag->choices, entry.flag.substr(space + 1)) > 0;
+  return takes_value && !flag->is_used_up;
 }
 
 // A typo is one slip of the fingers, a plural, or the first letters of the name. Two slips would
@@ -164,12 +174,17 @@ std::string did_you_mean(std::string_view dashes, std::string_view name) {
 
 }  // namespace
 
-std::string flag_hint(std::string_view typed, std::span<const std::string> flags) {
-  if (const std::string spelled = spelled_as(typed, flags); spelled != typed)
+std::string flag_hint(std::string_view typed, std::span<const CommandFlag> flags) {
+  std::vector<std::string> unused;
+  for (const CommandFlag& flag : flags) {
+    if (!flag.is_used_up) unused.push_back(flag.name);
+  }
+  if (const std::string spelled = spelled_as(typed, unused); spelled != typed)
     return did_you_mean("--", spelled);
   std::string id = as_id(typed);
   if (!is_other_name(id) && id.find("bucket") != std::string::npos) id = "bucket_cap_mb";
-  const OtherName* entry = entry_for(id, &OtherName::flag, flags);
+  const OtherName* entry =
+      entry_for(id, [&](const OtherName& one) { return applies_to_command(one, flags); });
   if (id.starts_with("benchmark_")) {
     return ": the flags of Google Benchmark belong to the program mergewise_steps" +
            (entry == nullptr ? "" : fmt::format(", and this command has --{}", entry->flag));
@@ -179,7 +194,7 @@ std::string flag_hint(std::string_view typed, std::span<const std::string> flags
                                  : ": " + std::string(entry->advice);
   // Another tool's flag is no typo, so a flag that only looks like it would mislead.
   if (is_other_name(id)) return "";
-  std::vector<std::string> similar(flags.begin(), flags.end());
+  std::vector<std::string> similar = std::move(unused);
   std::erase_if(similar, [&](const std::string& flag) { return !is_typo_of(id, as_id(flag)); });
   if (similar.empty()) return "";
   const std::string best = nearest(id, similar);
@@ -187,7 +202,8 @@ std::string flag_hint(std::string_view typed, std::span<const std::string> flags
 }
 
 std::string key_hint(std::string_view typed, std::span<const std::string> keys) {
-  const OtherName* entry = entry_for(as_id(typed), &OtherName::key, keys);
+  const OtherName* entry = entry_for(
+      as_id(typed), [&](const OtherName& one) { return std::ranges::count(keys, one.key) > 0; });
   if (entry == nullptr) return "";
   return entry->advice.empty() ? did_you_mean("", entry->key)
                                : ": " + std::string(entry->advice) + ".";

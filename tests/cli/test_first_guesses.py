@@ -10,9 +10,9 @@ import pytest
 WARM_UP = "the warm-up is automatic"
 # Each hint must be in the message about each of its flags.
 FLAGS = {
-    WARM_UP: ["--warmup 3", "-w 3", "--warmup_iters 5"],
-    "'--samples'": ["-n 20", "--iters 20", "--iterations 20", "--sampels 3"],
-    "--samples sets their maximum": ["--min-samples 20"],
+    WARM_UP: ["--warmup 3", "-w 3", "--warmup_iters 5", "-w5", "--budget 5s --warmup 3"],
+    "'--samples'": ["-n 20", "--iters 20", "--iterations 20", "--sampels 3", "-n20"],
+    "--samples sets their maximum": ["--min-samples 20", "--samples 50 --min-samples 20"],
     "'--ranks'": ["-g 2", "--ngpus 2", "--gpus 2", "--nproc 2", "--nproc-per-node 4", "--nproc_per_node=4", "-np 4"],
     "--ranks N starts local ranks": ["--world-size 4"],
     "`mergewise calibrate`": ["-b 8 -e 128M"],
@@ -58,6 +58,7 @@ COMMANDS = {
     "demo": "`mergewise run demo`",
     "mine.yaml --ranks 4": "`mergewise run mine.yaml --ranks 4`",
     "--list": "`mergewise list`",
+    "calibrate -e 128M": "'--largest'",
     "run --model resnet18 --json r.json": "--out names the directory",
 }
 KEYS = [
@@ -90,6 +91,12 @@ def test_a_flag_gets_the_hint_of_its_meaning(program: Any, flag: str, hint: str)
 def test_a_flag_that_only_looks_like_another_gets_no_hint(program: Any, flag: str) -> None:
     expected = ", did you mean '--link'?" if flag == "--lint" else ""  # That one is a single slip.
     assert program.run("run", "ci", flag).stderr.splitlines()[0] == f"mergewise: not expected: {flag}{expected}"
+
+
+@pytest.mark.parametrize("typed", ["recommend --model resnet18 --csv", "plan --md", "run ci --ranks 2 --gpus"])
+def test_no_hint_names_what_the_command_would_refuse_or_has_got(program: Any, typed: str) -> None:
+    words = typed.split()
+    assert program.run(*words).stderr.splitlines()[0] == f"mergewise: not expected: {words[-1]}"
 
 
 @pytest.mark.parametrize("typed", COMMANDS)

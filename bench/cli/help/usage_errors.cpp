@@ -27,14 +27,22 @@ std::string nearest_value(const std::string& message) {
   return "";
 }
 
-// A flag that the user has given already is not the one that they meant.
-std::vector<std::string> unused_flags(const CLI::App& command) {
-  std::vector<std::string> names;
+std::vector<CommandFlag> command_flags(const CLI::App& command) {
+  std::vector<CommandFlag> flags;
   for (const CLI::Option* option : shown_options(command)) {
-    if (option->count() > 0 && !option->check_lname("option")) continue;
-    names.insert(names.end(), option->get_lnames().begin(), option->get_lnames().end());
+    for (const std::string& name : option->get_lnames()) {
+      flags.push_back({.name = name,
+                       .choices = choices_in(option->get_type_name()),
+                       .is_used_up = option->count() > 0 && name != "option"});
+    }
   }
-  return names;
+  return flags;
+}
+
+// A short flag may have its value attached, as in -n20.
+std::string name_of_flag(const std::string& flag, std::size_t dashes) {
+  const std::string name = flag.substr(dashes);
+  return dashes == 1 ? name.substr(0, name.find_first_of("0123456789")) : name;
 }
 
 // Returns the message about the first flag that the command does not have, or "".
@@ -47,8 +55,9 @@ std::string unknown_flag(const CLI::App& command) {
     if (is_number) continue;
     // The program without commands has Google Benchmark's flags, so this one is mistyped.
     const bool is_own_kind = command.get_parent() == nullptr && flag.starts_with("--benchmark");
-    return fmt::format("not expected: {}{}", excerpt(flag),
-                       is_own_kind ? "" : flag_hint(flag.substr(dashes), unused_flags(command)));
+    return fmt::format(
+        "not expected: {}{}", excerpt(flag),
+        is_own_kind ? "" : flag_hint(name_of_flag(flag, dashes), command_flags(command)));
   }
   return "";
 }
