@@ -118,6 +118,8 @@ def test_the_config_schema_accepts_its_own_examples() -> None:
     for example in examples:
         validator("config").validate({**least, **yaml.safe_load(json.loads(example))})
     assert not validator("config").is_valid({**least, "workloads": [{"model": "resnet50"}]})
+    assert not validator("config").is_valid({**least, "workloads": [{"file": "mine.yaml", "profile": "mine.json"}]})
+    validator("config").validate({**least, "workloads": ["resnet50"], "iterations": 20})
 
 
 def maps_in(value: object, schema: dict[str, Any], root: dict[str, Any]) -> Iterator[tuple[dict[str, Any], set[str]]]:
