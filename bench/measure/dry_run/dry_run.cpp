@@ -203,8 +203,7 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
   if (run.search_ns > 0) {
     text += fmt::format("; {} of that is for searches that time their candidate plans",
                         minutes_text(run.search_ns));
-    // They get a third of it.
-    if (config.budget_ns > 0 && 3 * run.search_ns > config.budget_ns)
+    if (config.budget_ns > 0 && run.search_ns > kSearchShare * config.budget_ns)
       text += ", which the budget will cut short";
   }
   return run.fitting_cases == run.cases ? text : text + ": raise --budget, or go on with --resume";

@@ -11,6 +11,9 @@
 
 namespace mergewise {
 
+/// The part of a set's time that all its searches may take together.
+inline constexpr double kSearchShare = 1.0 / 3;
+
 /// Returns the need of a case of this set whose iteration takes `step_ns`.
 [[nodiscard]] Nanoseconds case_need(const RunConfig& config, const CaseSet& set,
                                     Nanoseconds step_ns);

@@ -29,7 +29,6 @@ struct MeasuredEvaluator final : PlanEvaluator {
   MergePlan like;
 };
 
-// All searches of a set together may take a third of its time.
 EvaluatorSettings search_settings(Testbed& testbed, const CaseSet& set, const std::string& strategy,
                                   const Budget& budget) {
   const RunConfig& config = testbed.settings.config;
@@ -40,7 +39,8 @@ EvaluatorSettings search_settings(Testbed& testbed, const CaseSet& set, const st
   if (budget.limited()) {
     const auto searches = std::ranges::count_if(
         set.strategies, [](const auto& choice) { return make_strategy(choice.id)->searches(); });
-    settings.schedule.finish_by = now() + static_cast<Stamp>(budget.share()) / (3 * searches);
+    settings.schedule.finish_by =
+        now() + static_cast<Stamp>(kSearchShare * budget.share()) / searches;
   }
   settings.stop_requested = stop_requested;
   settings.observe = [&testbed, &set, strategy](const Probe& probe) {
