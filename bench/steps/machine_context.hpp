@@ -10,8 +10,8 @@
 namespace mergewise {
 
 /// Returns the keys "mergewise_*" with their texts. The ranks must be connected. `mergewise
-/// compare` pairs two files only if these texts are equal, so a change of their words ends users'
-/// histories.
+/// compare` pairs two files only if their device, compute, link and hosts are equal, so a change of
+/// those words ends users' histories.
 [[nodiscard]] std::map<std::string, std::string> machine_context(Testbed& testbed);
 
 }  // namespace mergewise

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Formats the help. python/mergewise_cli/command_line.py gives the Python
-// commands the same look.
+// Formats the help. python/mergewise_cli/command_line.py gives the Python commands the same look.
 #pragma once
 
 #include <string>

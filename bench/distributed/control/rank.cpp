@@ -76,8 +76,7 @@ std::optional<RankIdentity> from_flags(const RankFlags& flags) {
   if (!flags.rank || !flags.world_size) {
     throw InputError(
         fmt::format("{} is given without {}: a rank that is started by hand needs both --rank and "
-                    "--world-size, "
-                    "and --ranks N starts local ranks",
+                    "--world-size, and --ranks N starts local ranks",
                     flags.rank         ? "--rank"
                     : flags.world_size ? "--world-size"
                                        : "--local-rank",
