@@ -52,7 +52,7 @@ void ResultWriter::write() {
 
 // Every rank waits while rank 0 writes. A short write is repeated sooner, since few would notice
 // it.
-void ResultWriter::write_and_pause() {
+void ResultWriter::write_and_schedule_next() {
   constexpr Stamp kLongWrite = 50'000'000;
   const Stamp begin = now();
   write();
@@ -123,9 +123,14 @@ void ResultWriter::update_set(const SetRecords& set, const BenchmarkResult& so_f
     record.status = CaseStatus::kPartial;
     record.reason = "still being measured";
   }
-  if (now() >= next_write_ && has_measurements(partial_)) write_and_pause();
+  if (!has_measurements(partial_)) return;
   const Nanoseconds timeout = set.settings.config.deadline_ns;
-  if (!failure_.empty() && static_cast<double>(now() - failing_since_) >= timeout)
+  const auto has_failed_too_long = [&] {
+    return !failure_.empty() && static_cast<double>(now() - failing_since_) >= timeout;
+  };
+  // The next write may be due after the timeout, and the disk may have recovered by now.
+  if (now() >= next_write_ || has_failed_too_long()) write_and_schedule_next();
+  if (has_failed_too_long())
     throw BackendError("its disk has taken no result for " + human_time(timeout));
 }
 
@@ -167,7 +172,7 @@ void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
   conclude();
   partial_.clear();
   trace_.clear();
-  write_and_pause();
+  write_and_schedule_next();
 }
 
 void ResultWriter::complete(const Advisor& advisor, bool all_started) {

@@ -63,7 +63,7 @@ class ResultWriter {
 
  private:
   void write();
-  void write_and_pause();
+  void write_and_schedule_next();
   // Decides the verdict and the conclusion on the finished cases.
   void conclude();
   [[nodiscard]] std::string saved_files_message() const;

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/records.hpp"
 
+#include "bench/measure/run/result_writer.hpp"
 #include "tests/support/one_set.hpp"
 #include "tests/support/ranking_text.hpp"
+#include "tests/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include <fstream>
 
 namespace mergewise {
 namespace {
@@ -57,6 +61,26 @@ TEST(Records, APlanAndItsPredictionStandInTheRecord) {
   EXPECT_DOUBLE_EQ(*records[0].optimal_ns, 4e6);
   EXPECT_EQ(records[0].status, CaseStatus::kOk);
   EXPECT_DOUBLE_EQ(*records[0].compute_alone_ns, 3e6);
+}
+
+TEST(Records, AreWrittenOnceMoreBeforeAFailedDiskEndsTheRun) {
+  const OneSet set = two_strategies([](RunConfig& config) { config.deadline_ns = 1; });
+  const TemporaryDirectory directory;
+  const std::filesystem::path out = directory.path() / "out";
+  ResultWriter writer(out, {});
+  writer.start_set(set.records());
+  std::filesystem::remove_all(out);
+  std::ofstream(out) << "a file in the directory's place";
+  writer.finish_set(set.records(), {measured(set, 4e6)});
+  EXPECT_THROW(writer.update_set(set.records(), measured(set, 4e6)), BackendError);
+
+  std::filesystem::remove(out);
+  std::filesystem::create_directory(out);
+  BenchmarkResult not_yet_timed;
+  not_yet_timed.cases.resize(2);
+  EXPECT_NO_THROW(writer.update_set(set.records(), not_yet_timed));
+  EXPECT_NO_THROW(writer.update_set(set.records(), measured(set, 4e6)));
+  EXPECT_EQ(writer.last_error(), "");
 }
 
 TEST(Records, SayWhenTheComputeIsFarBelowEagerPyTorch) {
