@@ -28,7 +28,9 @@ std::vector<std::vector<std::size_t>> assign_backward_layers(const Model& model)
     ends.insert(ends.end(), pending.begin(), pending.end());
     pending.clear();
   }
-  assigned.back().insert(assigned.back().end(), pending.begin(), pending.end());
+  std::size_t last = assigned.size() - 1;
+  while (last > 0 && model.tensors[model.ready_order[last]].unused) --last;
+  assigned[last].insert(assigned[last].end(), pending.begin(), pending.end());
   return assigned;
 }
 

@@ -48,6 +48,12 @@ std::int64_t Model::total_parameters() const {
   return sum;
 }
 
+std::int64_t Model::unused_parameters() const {
+  std::int64_t sum = 0;
+  for (const TensorSpec& tensor : tensors) sum += tensor.unused ? tensor.elements() : 0;
+  return sum;
+}
+
 bool Model::is_language_model() const {
   return logits > 0 && std::ranges::count(layers, LayerKind::kEmbedding, &Layer::kind) > 0;
 }

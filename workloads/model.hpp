@@ -35,6 +35,7 @@ enum class LayerKind {
 struct TensorSpec {
   std::string name;
   std::vector<std::int64_t> shape;
+  bool unused = false;  ///< It is trainable but gets no gradient, and no layer owns it.
   [[nodiscard]] std::int64_t elements() const;  ///< 1 for []; 0 when a dimension is 0
 };
 
@@ -142,7 +143,8 @@ struct Model {
   [[nodiscard]] std::int64_t sequence_length() const;  ///< 0 if it has none
   [[nodiscard]] std::int64_t frozen_parameters() const;
   [[nodiscard]] std::int64_t parameters(const Layer& layer) const;  ///< elements it owns
-  [[nodiscard]] std::int64_t total_parameters() const;              ///< the trained ones
+  [[nodiscard]] std::int64_t total_parameters() const;              ///< the trainable ones
+  [[nodiscard]] std::int64_t unused_parameters() const;  ///< those of them that get no gradient
   [[nodiscard]] std::int64_t total_macs() const;
 };
 

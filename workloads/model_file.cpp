@@ -93,4 +93,14 @@ Nanoseconds time_from(const Node& node, const std::string& key) {
   return *time;
 }
 
+std::string layer_of(const std::string& tensor) {
+  const std::size_t dot = tensor.rfind('.');
+  return dot == std::string::npos || dot == 0 ? tensor : tensor.substr(0, dot);
+}
+
+void require_a_gradient(const Node& tensors, const Model& model) {
+  if (std::ranges::all_of(model.tensors, &TensorSpec::unused))
+    tensors.fail("all tensors are unused, expected at least one that gets a gradient");
+}
+
 }  // namespace mergewise::detail

@@ -5,6 +5,7 @@
 
 #include "bench/config/node.hpp"
 #include "bench/core/units.hpp"
+#include "workloads/model.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -26,6 +27,10 @@ void check_model_schema(const Node& root);
 [[nodiscard]] std::string name_from(const Node& node);
 /// Reads a list of non-negative sizes whose product is at most kMaxElements.
 [[nodiscard]] std::vector<std::int64_t> shape_from(const Node& node);
+/// "layer1.conv2.weight" belongs to "layer1.conv2"; a name without a dot is its own layer.
+[[nodiscard]] std::string layer_of(const std::string& tensor);
+/// Throws InputError at the list `tensors` if all tensors of the model are unused.
+void require_a_gradient(const Node& tensors, const Model& model);
 
 /// A time as a file gives it under KEY_ns, KEY_us or KEY_ms, with the nanoseconds in its unit.
 struct Timed {

@@ -29,9 +29,9 @@ bool optional_flag(const Node& map, const char* key) {
 // Checks the trained and the frozen tensors together.
 class WeightReader {
  public:
-  TensorSpec read(const Node& node, const char* other_key) {
-    node.allow_keys({"name", "shape", other_key});
+  TensorSpec read(const Node& node) {
     TensorSpec tensor{detail::name_from(node.at("name")), detail::shape_from(node.at("shape"))};
+    tensor.unused = optional_flag(node, "unused");
     if (!names_.insert(tensor.name).second)
       node.at("name").fail("'" + tensor.name + "' is a tensor already, expected unique names");
     bytes_ += 4 * tensor.elements();
@@ -55,8 +55,10 @@ void read_gradients(const Node& list, WeightReader& reader, Model& model) {
   model.ready_order.resize(nodes.size());
   for (const auto& [place, ready] : defined) {
     model.ready_order[ready] = model.tensors.size();
-    model.tensors.push_back(reader.read(nodes[ready], "registered"));
+    nodes[ready].allow_keys({"name", "shape", "registered", "unused"});
+    model.tensors.push_back(reader.read(nodes[ready]));
   }
+  detail::require_a_gradient(list, model);
 }
 
 // Only the files of earlier releases have the other keys.
@@ -83,13 +85,27 @@ RecordedShapes read_recording(const ShapesFile& file) {
   return recorded;
 }
 
-std::vector<LayerRun> read_layer_runs(const Node& root, WeightReader& reader, const Model& model) {
+std::vector<LayerRun> read_layer_runs(const Node& root, WeightReader& reader, Model& model) {
   std::set<std::string> blocks;
   for (const Node& block : optional_list(root, "blocks")) blocks.insert(detail::name_from(block));
   std::vector<FrozenTensor> frozen;
-  for (const Node& node : optional_list(root, "frozen_tensors"))
-    frozen.push_back({reader.read(node, "quantizable"), optional_flag(node, "quantizable")});
+  for (const Node& node : optional_list(root, "frozen_tensors")) {
+    node.allow_keys({"name", "shape", "quantizable"});
+    frozen.push_back({reader.read(node), optional_flag(node, "quantizable")});
+  }
   return find_layer_runs(model, std::move(blocks), frozen);
+}
+
+// The files of earlier releases list the unused parameters among the frozen ones.
+void note_unused_tensors(const Node& root, const Model& model, RecordedShapes& recorded) {
+  const auto traits = root.find("traits");
+  if (std::ranges::any_of(model.tensors, &TensorSpec::unused)) {
+    recorded.skips_parameters = true;
+  } else if (traits && !optional_list(*traits, "unused_parameters").empty()) {
+    recorded.assumptions.emplace_back(
+        "This file leaves the unused parameters out of DDP's buckets, so its plans hold only "
+        "after you freeze them. Otherwise export the model again.");
+  }
 }
 
 // These are the names of Transformers. A tied weight is listed once, under the embedding's name.
@@ -142,6 +158,7 @@ Model recorded_model(const ShapesFile& file, const ModelArguments& arguments) {
   model.fp32_loss = optional_flag(root, "fp32_loss");
   WeightReader reader;
   read_gradients(root.at("tensors"), reader, model);
+  note_unused_tensors(root, model, recorded);
   detail::read_layers(root.at("layers"), model);
   recorded.runs = read_layer_runs(root, reader, model);
   recorded.adapts_tied_weight = adapts_tied_weight(root, model);

@@ -30,8 +30,17 @@ std::vector<LayerRun> runs_of_blocks(const Model& model, const std::set<std::str
   return runs;
 }
 
+// Returns the run of the innermost block in a tensor's name, or else `root`.
+std::size_t run_of_weight(const std::string& name, const std::set<std::string>& blocks,
+                          const std::map<std::string, std::size_t>& block_runs, std::size_t root) {
+  const auto found = block_runs.find(enclosing_block(name, blocks));
+  return found == block_runs.end() ? root : found->second;
+}
+
 // A gradient that is ready later than its layer says counts with the run that is then at work.
-void count_gradients(const Model& model, std::vector<LayerRun>& runs) {
+void count_gradients(Model& model, const std::set<std::string>& blocks,
+                     const std::map<std::string, std::size_t>& block_runs,
+                     std::vector<LayerRun>& runs) {
   std::vector<std::size_t> run_of(model.tensors.size());
   for (std::size_t run = 0; run < runs.size(); ++run) {
     for (std::size_t layer = runs[run].begin; layer < runs[run].end; ++layer) {
@@ -39,26 +48,36 @@ void count_gradients(const Model& model, std::vector<LayerRun>& runs) {
     }
   }
   std::size_t run = 0;
+  std::size_t latest_root = 0;
   for (const std::size_t tensor : model.ready_order) {
-    run = std::max(run, run_of[tensor]);
-    ++runs[run].tensors;
+    if (const TensorSpec& spec = model.tensors[tensor]; spec.unused) {
+      run_of[tensor] = run_of_weight(spec.name, blocks, block_runs, latest_root);
+    } else {
+      run = run_of[tensor] = std::max(run, run_of[tensor]);
+      if (runs[run].block.empty()) latest_root = run;
+    }
+    ++runs[run_of[tensor]].tensors;
   }
+  std::ranges::stable_sort(model.ready_order, {},
+                           [&](std::size_t tensor) { return run_of[tensor]; });
 }
 
 }  // namespace
 
-std::vector<LayerRun> find_layer_runs(const Model& model, std::set<std::string> blocks,
+std::vector<LayerRun> find_layer_runs(Model& model, std::set<std::string> blocks,
                                       const std::vector<FrozenTensor>& frozen) {
   std::set<std::string> seen;
   for (const LayerRun& run : runs_of_blocks(model, blocks)) {
     if (!seen.insert(run.block).second) blocks.erase(run.block);
   }
   std::vector<LayerRun> runs = runs_of_blocks(model, blocks);
-  count_gradients(model, runs);
-  std::map<std::string, std::size_t> first_run;  // A block without layers gets 0, the root's.
-  for (std::size_t run = 0; run < runs.size(); ++run) first_run.emplace(runs[run].block, run);
+  std::map<std::string, std::size_t> block_runs;  // A block without layers is left to the root.
+  for (std::size_t run = 0; run < runs.size(); ++run) {
+    if (!runs[run].block.empty()) block_runs.emplace(runs[run].block, run);
+  }
+  count_gradients(model, blocks, block_runs, runs);
   for (const FrozenTensor& tensor : frozen) {
-    LayerRun& run = runs[first_run[enclosing_block(tensor.spec.name, blocks)]];
+    LayerRun& run = runs[run_of_weight(tensor.spec.name, blocks, block_runs, 0)];
     run.frozen += tensor.spec.elements();
     if (tensor.quantizable) run.quantizable += tensor.spec.elements();
   }

@@ -18,9 +18,9 @@ struct FrozenTensor {
 };
 
 /// Returns the runs in backward order. A layer or a frozen tensor is in the block with which its
-/// name begins. A block whose layers do not run in a row is left to FSDP's root.
-[[nodiscard]] std::vector<LayerRun> find_layer_runs(const Model& model,
-                                                    std::set<std::string> blocks,
+/// name begins. A block whose layers do not run in a row is left to FSDP's root. Each unused
+/// tensor moves within the model's ready order to a run of the unit that gathers it.
+[[nodiscard]] std::vector<LayerRun> find_layer_runs(Model& model, std::set<std::string> blocks,
                                                     const std::vector<FrozenTensor>& frozen);
 
 /// Returns a segment for each run, with no weight quantized.

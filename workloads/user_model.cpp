@@ -21,19 +21,20 @@ namespace {
 
 constexpr double kForwardTolerance = 1e-3;  // for times that were rounded
 
-/// "layer1.conv2.weight" belongs to "layer1.conv2"; a name without a dot is its own layer.
-std::string layer_of(const std::string& tensor) {
-  const std::size_t dot = tensor.rfind('.');
-  return dot == std::string::npos || dot == 0 ? tensor : tensor.substr(0, dot);
+Nanoseconds backward_time_of(const Node& node, const WorkloadTensor& tensor) {
+  if (!tensor.unused) return detail::time_from(node, "backward");
+  if (detail::find_time(node, "backward").value_or(0) > 0)
+    node.fail("tensor '" + tensor.name + "' is unused but has a backward time, expected none or 0");
+  return 0;
 }
 
 WorkloadTensor tensor_from(const Node& node, DType dtype) {
   node.allow_keys({"name", "shape", "bytes", "backward_ns", "backward_us", "backward_ms",
-                   "forward_ns", "forward_us", "forward_ms", "layer", "registered"});
+                   "forward_ns", "forward_us", "forward_ms", "layer", "registered", "unused"});
   WorkloadTensor tensor;
   tensor.name = detail::name_from(node.at("name"));
   const auto layer = node.find("layer");
-  tensor.layer = layer ? detail::name_from(*layer) : layer_of(tensor.name);
+  tensor.layer = layer ? detail::name_from(*layer) : detail::layer_of(tensor.name);
   const auto shape = node.find("shape");
   const auto bytes = node.find("bytes");
   if (shape.has_value() == bytes.has_value()) {
@@ -51,7 +52,8 @@ WorkloadTensor tensor_from(const Node& node, DType dtype) {
     tensor.shape = {size / element};
   }
   tensor.bytes = element * TensorSpec{tensor.name, tensor.shape}.elements();
-  tensor.backward_ns = detail::time_from(node, "backward");
+  if (const auto unused = node.find("unused")) tensor.unused = unused->as_bool();
+  tensor.backward_ns = backward_time_of(node, tensor);
   if (const auto place = node.find("registered")) tensor.registered = place->as_integer(0);
   return tensor;
 }
@@ -164,6 +166,7 @@ void read_tensors(const std::vector<Node>& nodes, Workload& workload) {
     if (total > detail::kMaxTotalBytes) {
       node.fail("the tensors exceed 2^50 bytes here, expected a smaller model");
     }
+    if (tensor.unused) workload.find_unused_parameters = true;
     workload.tensors.push_back(std::move(tensor));
   }
 }
@@ -174,7 +177,7 @@ Model model_of(const Workload& workload) {
   model.name = workload.name;
   for (const WorkloadTensor& tensor : workload.tensors) {
     model.ready_order.push_back(model.tensors.size());
-    model.tensors.push_back({tensor.name, tensor.shape});
+    model.tensors.push_back({tensor.name, tensor.shape, tensor.unused});
   }
   return model;
 }
@@ -194,6 +197,7 @@ UserModel load_user_model(const std::filesystem::path& file) {
   divide_forward(root, tensors.as_list(), workload);
   check_passes(root, workload);
   user_model.model = model_of(workload);
+  detail::require_a_gradient(tensors, user_model.model);
   if (const auto layers = root.find("layers")) {
     user_model.model.input_shape = detail::shape_from(root.at("input_shape"));
     detail::read_layers(*layers, user_model.model);

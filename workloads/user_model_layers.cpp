@@ -195,7 +195,7 @@ class LayerReader {
 
   void check_owners(const Node& list) const {
     for (std::size_t index = 0; index < model_.tensors.size(); ++index) {
-      if (owned_.count(index) == 0) {
+      if (owned_.count(index) == 0 && !model_.tensors[index].unused) {
         list.fail("tensor '" + model_.tensors[index].name +
                   "' belongs to no layer, expected each in one layer's `tensors`");
       }
@@ -224,6 +224,8 @@ class LayerReader {
     std::vector<std::size_t> own;
     for (const Node& node : list.as_list()) {
       own.push_back(tensor_from(node));
+      if (model_.tensors[own.back()].unused)
+        node.fail("'" + node.as_string() + "' is unused, expected it in no layer's `tensors`");
       if (!owned_.insert(own.back()).second) {
         node.fail("'" + node.as_string() +
                   "' belongs to a layer already, expected it under `shared` here");

@@ -43,10 +43,12 @@ std::string head(const UserModel& user_model) {
 }
 
 std::string tensor_line(const WorkloadTensor& tensor) {
-  return fmt::format("  - {{name: {}, layer: {}, shape: {}, forward_ns: {}, backward_ns: {}{}}}\n",
-                     quoted(tensor.name), quoted(tensor.layer), list_of(tensor.shape),
-                     tensor.forward_ns, tensor.backward_ns,
-                     tensor.registered ? fmt::format(", registered: {}", *tensor.registered) : "");
+  return fmt::format(
+      "  - {{name: {}, layer: {}, shape: {}, forward_ns: {}, backward_ns: {}{}{}}}\n",
+      quoted(tensor.name), quoted(tensor.layer), list_of(tensor.shape), tensor.forward_ns,
+      tensor.backward_ns,
+      tensor.registered ? fmt::format(", registered: {}", *tensor.registered) : "",
+      tensor.unused ? ", unused: true" : "");
 }
 
 std::string product_text(const Gemm& gemm) {

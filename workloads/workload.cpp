@@ -6,6 +6,7 @@
 #include "bench/core/error.hpp"
 #include "workloads/backward_layers.hpp"
 #include "workloads/loss_work.hpp"
+#include "workloads/model_file.hpp"
 #include "workloads/roofline.hpp"
 #include "workloads/segments.hpp"
 
@@ -111,7 +112,8 @@ Scale scale_of(const Model& model, std::int64_t batch, const Accelerator& accele
   Scale scale = scale_to_published(model, batch, accelerator, references);
   if (!references.empty() && accelerator.measured_on)
     scale.note += " on " + accelerator.measured_on->name;
-  Nanoseconds host = accelerator.host_per_tensor_ns * static_cast<double>(model.tensors.size());
+  const auto gradients = std::ranges::count(model.tensors, false, &TensorSpec::unused);
+  Nanoseconds host = accelerator.host_per_tensor_ns * static_cast<double>(gradients);
   // A real host kept up with each published run, so the modeled host needs no longer than that.
   for (const Reference& reference : references) host = std::min(host, reference.passes);
   const double least = host / unscaled_time(model, batch, accelerator);
@@ -193,10 +195,11 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
   }
   for (std::size_t ready = 0; ready < model.ready_order.size(); ++ready) {
     const std::size_t index = model.ready_order[ready];
-    MERGEWISE_CHECK(owner[index] != nullptr, model.tensors[index].name + " has no layer");
     WorkloadTensor tensor;
     tensor.name = model.tensors[index].name;
-    tensor.layer = *owner[index];
+    tensor.unused = model.tensors[index].unused;
+    MERGEWISE_CHECK(tensor.unused || owner[index] != nullptr, tensor.name + " has no layer");
+    tensor.layer = tensor.unused ? detail::layer_of(tensor.name) : *owner[index];
     tensor.shape = model.tensors[index].shape;
     tensor.registered = static_cast<std::int64_t>(index);
     tensor.bytes = 4 * model.tensors[index].elements();

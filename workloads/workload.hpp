@@ -102,6 +102,7 @@ struct WorkloadTensor {
   /// Its place in the order in which the model defines its parameters, where that is known.
   std::optional<std::int64_t> registered{};
   bool recomputed = true;  ///< whether a checkpoint repeats `forward_ns`
+  bool unused = false;     ///< It is trainable but gets no gradient, so DDP sends zeros for it.
 };
 
 /// Where layer times come from.
@@ -170,8 +171,9 @@ struct UserModel {
 ///   schema: mergewise/model/1, name, batch (1), times (measured | modelled), source (a text: who
 ///   measured what), forward_ns | forward_us | forward_ms, grad_dtype (fp32),
 ///   tensors, in ready order: [{name, shape | bytes, backward_ns | _us | _ms, forward_ns | ..,
-///     layer}]; without `layer` the name up to its last dot. Without forward times of the tensors,
-///     which all or none must have, the whole is divided among them as the backward time is.
+///     layer, unused}]; without `layer` the name up to its last dot. Without forward times of the
+///     tensors, which all or none must have, the whole is divided among them as the backward time
+///     is.
 ///   input_shape and layers (both or neither; one sample), in forward order: [{name, kind, tensors,
 ///     shared, output, inputs, activations, products: [{m, n, k, count, batch_in_count}], first,
 ///     convolution: {input, kernel, stride, padding, dilation, groups},

@@ -24,6 +24,7 @@ json tensor_json(const ProfileTensor& tensor) {
   if (tensor.registered) out["registered"] = *tensor.registered;
   if (!tensor.dtype.empty()) out["dtype"] = tensor.dtype;
   if (!tensor.recomputed) out["recomputed"] = false;
+  if (tensor.unused) out["unused"] = true;
   return out;
 }
 

@@ -49,6 +49,9 @@ struct ProfileTensor {
   /// Any name is valid. It matters because DDP never mixes types in a bucket.
   std::string dtype{};
   bool recomputed = true;  ///< Whether a checkpoint of the tensor's block repeats `forward_ns`.
+  /// Whether the parameter is trainable but gets no gradient. DDP all-reduces zeros for it, FSDP
+  /// only gathers it, and the optimizer skips it.
+  bool unused = false;
   friend bool operator==(const ProfileTensor&, const ProfileTensor&) = default;
 };
 

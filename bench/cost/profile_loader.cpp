@@ -163,7 +163,7 @@ std::vector<ModelSegment> read_segments(const Node& list, std::int64_t tensors) 
 // One pass over the entries, since a profile may have millions of tensors.
 ProfileTensor read_tensor(const Node& node) {
   static const Words kKeys{"name",  "bytes",      "backward_ns", "forward_ns", "layer",
-                           "shape", "registered", "dtype",       "recomputed"};
+                           "shape", "registered", "dtype",       "recomputed", "unused"};
   ProfileTensor tensor;
   int required = 0;
   for (const auto& [key, value] : node.as_map()) {
@@ -187,6 +187,8 @@ ProfileTensor read_tensor(const Node& node) {
       tensor.registered = value.as_integer(0);
     } else if (name == "recomputed") {
       tensor.recomputed = value.as_bool();
+    } else if (name == "unused") {
+      tensor.unused = value.as_bool();
     } else if (name == "dtype") {
       tensor.dtype = as_id(value.as_string());
     } else {
@@ -225,6 +227,8 @@ std::vector<ProfileTensor> read_tensors(const Node& list) {
           fmt::format("all tensors so far have {} bytes, expected at most {}", total, kMostBytes));
     }
   }
+  if (std::ranges::all_of(tensors, &ProfileTensor::unused))
+    list.fail("all tensors are unused, expected at least one that gets a gradient");
   return tensors;
 }
 
@@ -433,6 +437,8 @@ Profile profile_from(const Node& root) {
   read_overlap_costs(root, profile);
   if (const auto node = root.find("find_unused_parameters"))
     profile.find_unused_parameters = node->as_bool();
+  if (std::ranges::any_of(profile.tensors, &ProfileTensor::unused))
+    profile.find_unused_parameters = true;
   check_elements(root, profile);
   note_unknown_keys(root, profile);
   return profile;

@@ -190,8 +190,10 @@ std::string describe_table(const UserModel& user_model, bool all) {
                                           name_of(workload.times), workload.times_from));
   text += activations_text(model, workload);
   if (const std::int64_t frozen = model.frozen_parameters(); frozen > 0)
-    text += fmt::format("{} parameters are trained, and {} are frozen.\n", model.total_parameters(),
-                        frozen);
+    text += fmt::format("{} parameters are trained, and {} are frozen.\n",
+                        model.total_parameters() - model.unused_parameters(), frozen);
+  if (const std::int64_t unused = model.unused_parameters(); unused > 0)
+    text += fmt::format("{} parameters are trainable, but get no gradient.\n", unused);
   for (const std::string& sentence : workload.assumptions) text += wrapped_line(sentence);
   return text + wrapped_line(fmt::format(
                     "Gradients become ready from {} to {}; `--format json` has the order.",

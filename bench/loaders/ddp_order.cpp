@@ -6,11 +6,25 @@
 #include <utility>
 
 namespace mergewise {
+namespace {
+
+// In a profile that is in DDP's order already, an unused tensor can carry the time of others.
+bool is_only_marked(const ProfileTensor& tensor) {
+  return tensor.unused && tensor.backward_ns == 0;
+}
+
+}  // namespace
 
 std::vector<Nanoseconds> ready_times(const Profile& profile) {
   std::vector<Nanoseconds> ready;
   for (const ProfileTensor& tensor : profile.tensors) {
     ready.push_back((ready.empty() ? 0 : ready.back()) + tensor.backward_ns);
+  }
+  // DDP's reducer marks the unused parameters as ready in its hook for the first gradient.
+  std::size_t first = 0;
+  while (first + 1 < ready.size() && is_only_marked(profile.tensors[first])) ++first;
+  for (std::size_t index = 0; index < ready.size(); ++index) {
+    if (is_only_marked(profile.tensors[index])) ready[index] = ready[first];
   }
   return ready;
 }
@@ -28,7 +42,8 @@ TensorList ddp_order(const Profile& profile, bool find_unused) {
 }
 
 Profile in_order(const Profile& profile, const TensorList& order) {
-  if (std::is_sorted(order.begin(), order.end())) return profile;
+  const bool has_unused = std::ranges::any_of(profile.tensors, &ProfileTensor::unused);
+  if (!has_unused && std::is_sorted(order.begin(), order.end())) return profile;
   const std::vector<Nanoseconds> ready = ready_times(profile);
   Profile ordered = profile;
   Nanoseconds latest = 0;

@@ -280,8 +280,12 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
   std::int64_t frozen = 0;
   for (const ModelSegment& segment : loaded.workload.segments) frozen += segment.frozen_elements;
   if (!loaded.workload.segments.empty()) {
-    const std::int64_t trained = loaded.total_bytes() / size_of(loaded.workload.grad_dtype);
-    notes.push_back(fmt::format("{} of {} parameters are trained", trained, trained + frozen));
+    const Bytes element = size_of(loaded.workload.grad_dtype);
+    const std::int64_t trainable = loaded.total_bytes() / element;
+    std::int64_t trained = 0;
+    for (const WorkloadTensor& tensor : loaded.workload.tensors)
+      trained += tensor.unused ? 0 : tensor.bytes / element;
+    notes.push_back(fmt::format("{} of {} parameters are trained", trained, trainable + frozen));
   }
   notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
   if (loaded.workload.measured_on_cpu && !loaded.ratio && is_gpu(config.device) &&
@@ -378,6 +382,7 @@ LoadedWorkload workload_of_profile(Profile profile, const std::filesystem::path&
     }
     workload.tensors.push_back({tensor.name, tensor.layer, tensor.shape, tensor.bytes,
                                 times.forward(i), tensor.backward_ns, tensor.registered});
+    workload.tensors.back().unused = tensor.unused;
   }
   loaded.profile = std::move(profile);
   loaded.profile.tensors = std::vector<ProfileTensor>();

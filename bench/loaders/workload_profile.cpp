@@ -20,6 +20,7 @@ Profile times_of(const Workload& workload) {
     profile.tensors.push_back({tensor.name, tensor.bytes, tensor.backward_ns, tensor.forward_ns,
                                tensor.layer, tensor.shape, tensor.registered});
     profile.tensors.back().recomputed = tensor.recomputed;
+    profile.tensors.back().unused = tensor.unused;
   }
   return profile;
 }

@@ -76,7 +76,7 @@ void divide_into_segments(FsdpJob& job) {
     work.forward = segment.forward * model.forward();
     work.recompute = segment.recompute * model.forward();
     work.backward = segment.backward * backward;
-    work.has_backward = segment.has_backward();
+    work.has_backward = segment.backward > 0 || (segment.tensors > 0 && work.has_backward);
     (work.block ? *work.block : job.root).frozen += segment.frozen_bytes(job.sharding.param_dtype);
     job.buckets.push_back(work);
   }
@@ -89,15 +89,24 @@ FsdpJob fsdp_job(const TimeModel& model, const MergePlan& plan) {
   for (std::size_t index = 0; index < plan.groups.size() / 2; ++index) {
     const Group& group = plan.groups[index];
     BucketWork& work = job.buckets.emplace_back();
+    work.has_backward = false;
+    Bytes unused = 0;  // with padding
     for (std::size_t tensor = group.begin; tensor < group.end; ++tensor) {
+      if (model.is_unused(tensor)) {
+        unused +=
+            model.bytes(tensor) + model.shard_padding(tensor, tensor + 1, sharding.shard_ranks);
+      } else {
+        work.has_backward = true;
+      }
       work.forward += model.forward(tensor);
       work.recompute += model.recompute(tensor);
       work.backward += model.backward(tensor) - model.repeated(tensor);
     }
     FsdpUnit& unit = group.in_root ? job.root : work.block.emplace();
     work.bucket = unit.bucket = index;
-    unit.elements +=
-        (model.bytes(group.begin, group.end) + group.padding) / model.wire().element_bytes();
+    unit.elements += (model.bytes(group.begin, group.end) + group.padding - unused) /
+                     model.wire().element_bytes();
+    unit.frozen += unused / model.wire().element_bytes() * size_of(sharding.param_dtype);
     unit.pack += model.pack(group.begin, group.end);
   }
   job.groups = plan.groups.size();

@@ -131,6 +131,7 @@ TimeModel::TimeModel(const Profile& profile)
     backward_.push_back(tensor.backward_ns);
     ready_.push_back(ready);
     recomputed_.push_back(tensor.recomputed);
+    unused_.push_back(tensor.unused);
     bytes_.push_back(tensor.bytes);
     offset_.push_back(offset_.back() + tensor.bytes);
     counted_.push_back(counted_.back() + (tensor.bytes > 0 ? 1 : 0));
@@ -212,6 +213,7 @@ TimeModel TimeModel::merged(const std::vector<std::size_t>& ends) const {
   coarse.bytes_.clear();
   coarse.repeated_.clear();
   coarse.recomputed_.assign(ends.size(), true);
+  coarse.unused_.assign(ends.size(), false);
   coarse.offset_ = {0};
   coarse.counted_ = {0};
   coarse.vectors_ = {0};

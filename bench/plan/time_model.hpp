@@ -103,6 +103,9 @@ class TimeModel {
       return segment.frozen_bytes(grad_dtype_) > 0;
     });
   }
+  /// Returns whether the tensor's parameter is trainable but gets no gradient.
+  [[nodiscard]] bool is_unused(std::size_t tensor) const { return unused_[tensor]; }
+  [[nodiscard]] bool has_unused_tensors() const { return std::ranges::count(unused_, true) > 0; }
   /// Returns the costs of HSDP with this many ranks in a replica, or nullptr if there are none.
   [[nodiscard]] const MeshCosts* mesh(int shard_ranks) const;
   /// These two functions return the profile's members of the same names.
@@ -280,6 +283,7 @@ class TimeModel {
   int accumulation_ = 1;
   std::vector<Nanoseconds> tensor_forward_;
   std::vector<bool> recomputed_;
+  std::vector<bool> unused_;
   std::vector<Nanoseconds> backward_;
   std::vector<Nanoseconds> ready_;
   std::vector<Bytes> bytes_;

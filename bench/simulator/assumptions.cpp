@@ -48,14 +48,17 @@ std::string parameters_text(std::int64_t count) {
 
 std::string trained_text(const SimulatedWorkload& workload) {
   std::int64_t trained = 0;
+  std::int64_t unused = 0;
   for (const ProfileTensor& tensor : workload.profile.tensors)
-    trained += tensor.bytes / size_of(workload.profile.grad_dtype);
+    (tensor.unused ? unused : trained) += tensor.bytes / size_of(workload.profile.grad_dtype);
   std::string count = parameters_text(trained);
   if (workload.model) {
-    const std::int64_t frozen = workload.model->frozen_parameters();
-    count = frozen == 0 ? "All " + count : count + " of " + parameters_text(trained + frozen);
+    const std::int64_t others = workload.model->frozen_parameters() + unused;
+    count = others == 0 ? "All " + count : count + " of " + parameters_text(trained + others);
   }
   std::string text = count + " parameters are trained.";
+  if (unused > 0)
+    text += fmt::format(" DDP also sends the {} that are unused.", parameters_text(unused));
   if (const auto bits = workload.memory.frozen_bits) {
     text += fmt::format(
         " The frozen linear layers have {} bits, and the time to convert them is not counted.",

@@ -109,9 +109,11 @@ Nanoseconds optimizer_time(const Scenario& scenario) {
   if (gpu == nullptr || !profile.update.is_zero() || profile.optimizer_ns > 0)
     return profile.optimizer_ns;
   Bytes bytes = 0;
-  for (const ProfileTensor& tensor : profile.tensors)
+  for (const ProfileTensor& tensor : profile.tensors) {
+    if (tensor.unused) continue;
     bytes += tensor.bytes / size_of(profile.grad_dtype) *
              size_of(workload.memory.ddp_weights(profile.grad_dtype));
+  }
   return 1e9 * kPasses * static_cast<double>(bytes) / gpu->bytes_per_s;
 }
 

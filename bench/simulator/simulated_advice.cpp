@@ -9,6 +9,7 @@
 #include "bench/loaders/planning.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/simulator/advice/deferring_advice.hpp"
+#include "bench/simulator/advice/freezing_advice.hpp"
 #include "bench/simulator/advice/result_advice.hpp"
 #include "bench/simulator/assumed_links.hpp"
 #include "bench/simulator/assumptions.hpp"
@@ -248,6 +249,9 @@ void note_reversals(const Simulation& simulation, const Job& job,
 
 void add_findings(const Simulation& simulation, const Job& job, std::span<const Scenario> scenarios,
                   bool detailed, SettingAdvice& advice) {
+  const bool has_unused = job.training.has_unused_parameters;
+  const std::string freezing =
+      has_unused ? advise_freezing(advice, profile_of(job.scenario())) : "";
   std::string fewer;
   if (job.network && advice.choice.advised) {
     if (detailed) {
@@ -259,6 +263,9 @@ void add_findings(const Simulation& simulation, const Job& job, std::span<const 
   }
   std::vector<std::string> findings = measured_findings(job, simulation.fit, advice);
   findings.insert(findings.begin(), fewer);
+  std::erase(findings, "");
+  // In the notes, it would come after a lossy advice.
+  findings.insert(findings.begin() + (findings.empty() ? 0 : 1), freezing);
   lead_with(std::move(findings), advice);
 }
 

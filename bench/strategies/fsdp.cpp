@@ -214,6 +214,7 @@ std::string Fsdp::do_replay_obstacle(const Options& given, const TimeModel* mode
   if (!missing.empty()) return "needs " + join_with_and(missing);
   if (model == nullptr) return "";
   if (model->micro_batches() > 1) return "needs a step of one micro-batch";
+  if (model->has_unused_tensors()) return "cannot gather unused parameters without reducing them";
   return model->has_frozen_weights() ? "cannot gather frozen weights" : "";
 }
 
@@ -223,6 +224,7 @@ MergePlan Fsdp::do_plan(const Task& task) const {
   const auto is_default = [&](const OptionSpec& spec) { return has_default(task.options, spec); };
   // The results of a profile that says nothing about FSDP2 must stay comparable with stored ones.
   MergePlan plan = !model.param_dtype() && model.segments().empty() &&
+                           !model.has_unused_tensors() &&
                            std::ranges::all_of(fsdp2_options(), is_default)
                        ? plan_without_root(model, ranks, task.options.is_word(kReshard, "true"))
                        : plan_with_size(model, task.options, kUnitBytes, plan_of_options, nullptr);

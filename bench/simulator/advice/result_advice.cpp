@@ -11,6 +11,7 @@
 #include "bench/result/untimed.hpp"
 #include "bench/settings/predicted_candidates.hpp"
 #include "bench/simulator/advice/deferring_advice.hpp"
+#include "bench/simulator/advice/freezing_advice.hpp"
 #include "bench/simulator/advice/missing_comparison.hpp"
 #include "bench/simulator/advice/uncertainty.hpp"
 #include "bench/strategies/ddp.hpp"
@@ -322,6 +323,8 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
     admit_gain(advice, UnadvisedGain::kOtherRuntime);
   note_missing_comparison(advice, result.cases, request);
   show_measured_deferring(advice, result, rows);
+  const std::string freezing = advise_freezing(advice, profile_of_case(result, record));
+  if (!freezing.empty()) advice.headline.insert(0, freezing + " ");
   return advice;
 }
 

@@ -22,6 +22,14 @@ const char* torch_dtype(DType dtype) {
   return dtype == DType::kBfloat16 ? "torch.bfloat16" : "torch.float16";
 }
 
+// FSDP2 casts only parameters, and a batch norm rejects statistics of another type than its
+// weights. Other buffers, such as rotary frequencies, need their precision.
+std::string statistics_cast(DType dtype) {
+  return fmt::format(
+      R"(for n, b in model.named_buffers(): b.data = b.{}() if "running_" in n else b)",
+      dtype == DType::kBfloat16 ? "bfloat16" : "half");
+}
+
 std::string blocks_text(const Profile& profile) {
   std::vector<ModelSegment> blocks = segments_of(profile);
   std::erase_if(blocks, [](const ModelSegment& segment) { return segment.block.empty(); });
@@ -91,6 +99,8 @@ FsdpSettingsTable fsdp_settings(const Profile& profile, const Sharding& sharding
   rows.insert(rows.begin(),
               {{"blocks", blocks_text(profile)},
                {"trained weights", fmt::format("stored as {}", torch_dtype(weights))}});
+  const bool has_16_bit_weights = sharding.param_dtype != DType::kFloat32;
+  if (has_16_bit_weights) rows.push_back({"batch norms", statistics_cast(sharding.param_dtype)});
   if (sharding.checkpointing) {
     rows.push_back({"checkpointing",
                     "torch.utils.checkpoint.checkpoint(..., use_reentrant=False) for each block"});
@@ -104,6 +114,12 @@ FsdpSettingsTable fsdp_settings(const Profile& profile, const Sharding& sharding
       fmt::format("{} Otherwise FSDP mixes up gradients or hangs, as with idle experts, "
                   "alternating heads or layer drop.",
                   kSameParameters)};
+  if (has_16_bit_weights) {
+    table.warnings.push_back(
+        fmt::format("Batch norms raise an error without the cast of their statistics. It keeps "
+                    "them in {}, so check the model's accuracy in evaluation.",
+                    name_of(sharding.param_dtype)));
+  }
   if (std::ranges::any_of(profile.segments, &ModelSegment::quantized_bytes)) {
     table.rows.push_back({"quantized weights", fmt::format("bnb_4bit_quant_storage={}",
                                                            torch_dtype(sharding.param_dtype))});

@@ -46,6 +46,13 @@ double parameter_count(const Profile& profile) {
   return count;
 }
 
+double unused_count(const Profile& profile) {
+  double count = 0;
+  for (const ProfileTensor& tensor : profile.tensors)
+    count += tensor.unused ? padded_elements(profile, tensor, 1) : 0;
+  return count;
+}
+
 double frozen_bytes(const Profile& profile) {
   Bytes bytes = 0;
   for (const ModelSegment& segment : profile.segments)
@@ -79,6 +86,7 @@ class FsdpMemory::Step {
     live_.state = kStepCounterBytes * static_cast<double>(job.tensors_);
     for (const Run& run : job.runs_) {
       live_.state += 3 * weight_bytes_ * shard_of(run.elements) + shard_of(frozen_of(run));
+      live_.state += weight_bytes_ * shard_of(run.unused);
       if (!run.in_root) continue;
       root_ += run.elements;
       root_bytes_ += gathered_bytes(run);
@@ -254,7 +262,7 @@ class FsdpMemory::Step {
     return static_cast<double>(run.segment.frozen_bytes(sharding_.param_dtype));
   }
   [[nodiscard]] double gathered_bytes(const Run& run) const {
-    return param_bytes_ * run.elements + frozen_of(run);
+    return param_bytes_ * (run.elements + run.unused) + frozen_of(run);
   }
   [[nodiscard]] double shard_of(double elements) const { return elements / sharding_.shard_ranks; }
 
@@ -274,6 +282,11 @@ class FsdpMemory::Step {
   PeakMemory live_;
   PeakMemory peak_;
 };
+
+void FsdpMemory::Run::add(const ProfileTensor& tensor, double padded_elements) {
+  (tensor.unused ? unused : elements) += padded_elements;
+  if (!tensor.unused) largest = std::max(largest, padded_elements);
+}
 
 FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>& activations,
                        int shard_ranks, DType weights, Bytes unit_bytes)
@@ -297,9 +310,8 @@ FsdpMemory::FsdpMemory(const Profile& profile, const std::optional<Activations>&
       run.temporary_bytes = activations_.temporary;
     }
     for (const std::size_t end = tensor + segment.tensors; tensor < end; ++tensor) {
-      const double elements = padded_elements(profile, profile.tensors[tensor], shard_ranks);
-      run.elements += elements;
-      run.largest = std::max(run.largest, elements);
+      run.add(profile.tensors[tensor],
+              padded_elements(profile, profile.tensors[tensor], shard_ranks));
       if (by_tensor) run.saved_bytes += activations_.saved.at(tensor);
     }
     runs_.push_back(std::move(run));
@@ -322,10 +334,9 @@ std::vector<FsdpMemory::Run> FsdpMemory::joined_runs(const Profile& profile, int
     for (const std::size_t end = tensor + block.segment.tensors; tensor < end; ++tensor) {
       if (tensor == ends[unit]) ++unit;
       Run& run = units[unit];
-      const double elements = padded_elements(profile, profile.tensors[tensor], shard_ranks);
       ++run.segment.tensors;
-      run.elements += elements;
-      run.largest = std::max(run.largest, elements);
+      run.add(profile.tensors[tensor],
+              padded_elements(profile, profile.tensors[tensor], shard_ranks));
       run.saved_bytes += block.saved_bytes / static_cast<double>(block.segment.tensors);
       run.temporary_bytes = std::max(run.temporary_bytes, block.temporary_bytes);
     }
@@ -349,13 +360,15 @@ Activations FsdpMemory::checkpointed() const {
 PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& activations,
                       DType weights) {
   const double weight = element_bytes(weights);
-  const double count = parameter_count(profile);
-  PeakMemory end{.state = 3 * weight * count + frozen_bytes(profile),
+  // An unused parameter has its place in a bucket, but no gradient and no moments.
+  const double unused = unused_count(profile);
+  const double count = parameter_count(profile) - unused;
+  PeakMemory end{.state = weight * (3 * count + unused) + frozen_bytes(profile),
                  .unsharded_gradients = weight * count,
                  .lower_bound = !activations};
   if (!activations) return end;
   // By default, DDP's buckets are a second copy of the gradients.
-  end.unsharded_gradients += element_bytes(profile.grad_dtype) * count;
+  end.unsharded_gradients += element_bytes(profile.grad_dtype) * (count + unused);
   PeakMemory start = with_activations(end, activations);
   if (profile.accumulation == 1) start.unsharded_gradients -= weight * count;
   const DType dtype = profile.param_dtype.value_or(DType::kFloat32);
@@ -363,8 +376,9 @@ PeakMemory ddp_memory(const Profile& profile, const std::optional<Activations>& 
     start.gathered_parameters = element_bytes(dtype) * count;
   // A new gradient exists beside the accumulated one. The head's comes while all activations live.
   double largest = 0;
-  for (const ProfileTensor& tensor : profile.tensors)
-    largest = std::max(largest, weight * padded_elements(profile, tensor, 1));
+  for (const ProfileTensor& tensor : profile.tensors) {
+    if (!tensor.unused) largest = std::max(largest, weight * padded_elements(profile, tensor, 1));
+  }
   start.unsharded_gradients += std::max(0.0, largest - 2 * start.logits / 3);
   if (profile.accumulation > 1) end.unsharded_gradients += largest;
   end.activations = activations->temporary;

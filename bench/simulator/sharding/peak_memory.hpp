@@ -33,10 +33,13 @@ class FsdpMemory {
     bool in_root = false;
     double elements = 0;  // with padding
     double largest = 0;   // the elements of its largest tensor
+    double unused = 0;    // the elements that are stored and gathered, but get no gradient
     double saved_bytes = 0;
     double output_bytes = 0;
     double temporary_bytes = 0;
     ModelSegment segment{};
+
+    void add(const ProfileTensor& tensor, double padded_elements);
   };
   [[nodiscard]] std::vector<Run> joined_runs(const Profile& profile, int shard_ranks,
                                              Bytes unit_bytes) const;
