@@ -21,6 +21,7 @@ from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
 from mergewise_export.times import summarise
 from mergewise_export.tokens import advice_on_tokens
+from mergewise_export.unused import unused_names
 from mergewise_export.user_model import check_name, to_yaml
 
 # Inputs, targets and the factory's weights are the same at every call.
@@ -198,7 +199,7 @@ def _measure(options, name, input_watch):
             trainer.run()
     input_watch.check(*options.kwargs.values())
     for tensor, parameter in model.named_parameters():
-        if parameter.grad is not None:
+        if parameter.requires_grad:
             check_name(tensor, "parameter")
     trainer.watch()
     passes = []
@@ -207,12 +208,13 @@ def _measure(options, name, input_watch):
         passes.append(one)
     times = summarise(passes)
     parameters = dict(model.named_parameters())
-    warnings = list(_warnings(times, passes, parameters, sparse_names(model), value.item()))
+    unused = unused_names(model, times.order)
+    warnings = list(_warnings(times, passes, parameters, unused, sparse_names(model), value.item()))
     source = _source(torch, device, len(passes), options.arithmetic)
-    shapes = {tensor: tuple(parameters[tensor].shape) for tensor in times.order}
-    unused = [tensor for tensor, parameter in parameters.items() if parameter.requires_grad and tensor not in shapes]
+    shapes = {tensor: tuple(parameters[tensor].shape) for tensor in [*times.order, *unused]}
     text = to_yaml(name, options.batch, source, times, shapes, grad_dtype,
-                   {tensor: place for place, tensor in enumerate(parameters)}, bool(unused or times.sometimes))
+                   {tensor: place for place, tensor in enumerate(parameters)}, bool(unused or times.sometimes),
+                   unused)
     return text, lambda output: summary(
         name, options.batch, source, times, passes, shapes, warnings, output, grad_dtype
     )
@@ -228,15 +230,14 @@ def _source(torch, device, passes, arithmetic=None):
     return ", ".join([*parts, f"median of {_count(passes, 'pass')}"])
 
 
-def _warnings(times, passes, parameters, sparse, loss):
+def _warnings(times, passes, parameters, unused, sparse, loss):
     left_out = [name for name in parameters if name not in set(times.order)]
     frozen = [name for name in left_out if not parameters[name].requires_grad]
-    unused = [name for name in left_out if parameters[name].requires_grad]
     repeated = sorted(set().union(*(one.repeated for one in passes)))
     if frozen:
         yield f"left out, frozen (requires_grad is False): {some(frozen)}"
     if unused:
-        yield f"left out, without a gradient (the loss does not depend on them): {some(unused)}"
+        yield f"unused, but DDP sends them unless you freeze them (the loss does not depend on them): {some(unused)}"
     if times.sometimes:
         yield f"without a gradient in some passes, the median is of the others: {some(times.sometimes)}"
     if times.unsteady_passes:

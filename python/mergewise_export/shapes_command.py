@@ -155,7 +155,7 @@ def _as_yaml(document: dict[str, Any]) -> str:
 
 
 def _summary(document: dict[str, Any], path: str) -> str:
-    trained = sum(math.prod(tensor["shape"]) for tensor in document["tensors"])
+    trained = sum(math.prod(tensor["shape"]) for tensor in document["tensors"] if not tensor.get("unused"))
     lines = [f"{document['name']}: {trained:,} trained parameters", *document.get("assumptions", ())]
     if path != "-":
         lines.append(f"Wrote {path}. Next: mergewise simulate --model {shlex.quote(path)} --gpu h100 --gpus-per-node 8")

@@ -5,6 +5,7 @@ import json
 import re
 
 from mergewise_export.errors import UsageError
+from mergewise_export.unused import with_unused
 
 _PLAIN = re.compile(r"[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z0-9_]+)*")
 _WORDS = {"null", "true", "false", "yes", "no", "on", "off", "y", "n"}
@@ -16,8 +17,9 @@ def check_name(name: str, what: str) -> None:
         raise UsageError(f"{what} {name!r} has characters that are no text, expected a printable name: rename it")
 
 
-def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32", registered=None, finds_unused=False):
-    """`shapes` has the shape of every tensor in times.order, and `registered` its place in model.parameters()."""
+def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32", registered=None, finds_unused=False, unused=()):
+    """`shapes` has the shape of every tensor in times.order and `unused`, and `registered` its place in
+    model.parameters(). `unused` needs `registered`."""
     lines = [
         "schema: mergewise/model/1",
         f"name: {scalar(name)}",
@@ -30,14 +32,17 @@ def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32", registered=No
         *(["find_unused_parameters: true"] if finds_unused else []),
         "tensors:  # in ready order",
     ]
-    for index, tensor in enumerate(times.order):
+    backward_ns = dict(zip(times.order, times.backward))
+    forward_ns = dict(zip(times.order, times.forward or ()))
+    for tensor in with_unused(times.order, list(registered or ()), unused):
         shape = ", ".join(str(size) for size in shapes[tensor])
         layer = tensor.rpartition(".")[0] or tensor
-        forward = "" if times.forward is None else f", forward_ns: {times.forward[index]}"
+        forward = "" if times.forward is None else f", forward_ns: {forward_ns.get(tensor, 0)}"
         place = f", registered: {registered[tensor]}" if registered else ""
+        mark = "" if tensor in backward_ns else ", unused: true"
         lines.append(
             f"  - {{name: {scalar(tensor)}, shape: [{shape}], layer: {scalar(layer)}, "
-            f"backward_ns: {times.backward[index]}{forward}{place}}}"
+            f"backward_ns: {backward_ns.get(tensor, 0)}{forward}{place}{mark}}}"
         )
     return "\n".join(lines) + "\n"
 

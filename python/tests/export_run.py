@@ -17,7 +17,8 @@ PROGRAM = Path(os.environ.get("MERGEWISE_PROGRAM", TESTS.parents[1] / "build/rel
 
 _TENSOR = re.compile(
     r"  - \{name: (?P<name>\S+), shape: (?P<shape>\[[\d, ]*\]), layer: (?P<layer>\S+), "
-    r"backward_ns: (?P<backward_ns>\d+)(?:, forward_ns: (?P<forward_ns>\d+))?, registered: (?P<registered>\d+)\}"
+    r"backward_ns: (?P<backward_ns>\d+)(?:, forward_ns: (?P<forward_ns>\d+))?, registered: (?P<registered>\d+)"
+    r"(?:, unused: (?P<unused>true))?\}"
 )
 
 

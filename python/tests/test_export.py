@@ -83,9 +83,13 @@ def test_a_tied_tensor_is_one_and_ready_with_its_last_use():
     assert "warning" not in errors
 
 
-def test_parameters_without_a_gradient_are_left_out_and_named():
+def test_frozen_parameters_are_left_out_and_unused_ones_marked():
     model, errors = toy("Partial")
-    assert model.order == ["last.bias", "last.weight", "first.bias", "first.weight"]
+    assert model.order == ["last.bias", "last.weight", "unused.bias", "unused.weight", "first.bias", "first.weight"]
+    assert [(one["name"], one["backward_ns"], one["forward_ns"]) for one in model.tensors if "unused" in one] == [
+        ("unused.bias", 0, 0),
+        ("unused.weight", 0, 0),
+    ]
     assert "frozen (requires_grad is False): frozen.weight, frozen.bias" in errors
     assert "(the loss does not depend on them): unused.weight, unused.bias" in errors
 

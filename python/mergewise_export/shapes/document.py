@@ -16,6 +16,7 @@ from mergewise_export.shapes.layers import Layer
 from mergewise_export.shapes.scaling import SMALL_BATCH, grows, product_of, sample_shape
 from mergewise_export.shapes.steps import Recording, Step
 from mergewise_export.shapes.traits import traits_of
+from mergewise_export.unused import with_unused
 from mergewise_export.user_model import check_name
 
 
@@ -119,11 +120,10 @@ def _layers(recording: Recording, blocks: set[str]) -> list[dict[str, Any]]:
     return entries
 
 
-def _frozen_tensors(recording: Recording, blocks: set[str]) -> Iterator[dict[str, Any]]:
-    trained = set(recording.step.ready)
+def _frozen_tensors(recording: Recording, trainable: set[str], blocks: set[str]) -> Iterator[dict[str, Any]]:
     linear = {name for layer in recording.step.layers if layer.kind == "linear" for name in layer.parameters}
     for name, parameter in recording.model.named_parameters():
-        if name not in trained:
+        if name not in trainable:
             # QLoRA leaves the embeddings and the head as they are.
             quantizable = name in linear and parameter.dim() > 1 and (not blocks or block_of(name, blocks))
             yield {"name": name, "shape": list(parameter.shape), **({"quantizable": True} if quantizable else {})}
@@ -133,8 +133,8 @@ def _assumptions(recording: Recording, traits: dict[str, Any]) -> Iterator[str]:
     yield from recording.step.assumptions
     if unused := traits.get("unused_parameters"):
         yield (
-            f"Parameters that got no gradient count as frozen: {some(unused, 2)}. Unless you freeze them, DDP needs "
-            "`find_unused_parameters=True`."
+            f"Some parameters got no gradient: {some(unused, 2)}. Unless you freeze them, DDP needs "
+            "`find_unused_parameters=True`, and all-reduces zeros for them."
         )
     if not recording.autocast:
         yield "The model did not run under autocast, so its activations count as fp32 there."
@@ -173,6 +173,10 @@ def document_of(
         check_name(key, "parameter")
         shape = [*parameter.shape, *([2] if parameter.is_complex() else [])]
         tensors[key] = {"name": key, "shape": shape, "registered": place}
+    unused = traits.get("unused_parameters", [])
+    for key in unused:
+        tensors[key]["unused"] = True
+    trainable = with_unused(step.ready, list(tensors), unused)
     blocks = blocks_of(model, step.called, step.layers)
     library = library.lower() if library else _library_of(model)
     halves = {"bf16": torch.bfloat16, "fp16": torch.float16}
@@ -187,7 +191,7 @@ def document_of(
         "fp32_loss": step.logits > 0 and (recording.half or step).fp32_loss,
         "assumptions": [*assumptions, *_assumptions(recording, traits)],
         "blocks": blocks,
-        "frozen_tensors": list(_frozen_tensors(recording, set(blocks))),
+        "frozen_tensors": list(_frozen_tensors(recording, set(trainable), set(blocks))),
     }
     return {
         "schema": "mergewise/model/1",
@@ -198,6 +202,6 @@ def document_of(
         "input_shape": _input_shape(recording),
         **{key: value for key, value in optional.items() if value},
         "traits": traits,
-        "tensors": [tensors[key] for key in step.ready],
+        "tensors": [tensors[key] for key in trainable],
         "layers": _layers(recording, set(blocks)),
     }

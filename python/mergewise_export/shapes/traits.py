@@ -9,6 +9,7 @@ from typing import Any
 import torch
 
 from mergewise_export.shapes.steps import Recording
+from mergewise_export.unused import unused_names
 
 _LAYER_DROP = re.compile(r".*layer_?drop(_rate|_prob)?")
 
@@ -25,9 +26,8 @@ def _drops_layers(model: torch.nn.Module) -> bool:
 def traits_of(recording: Recording, layer_drop: bool) -> dict[str, Any]:
     """`layer_drop` says that the user's model skips layers at random, although the recorded one does not."""
     model, step = recording.model, recording.step
-    trained, named = set(step.ready), list(model.named_parameters())
     traits = {
-        "unused_parameters": [name for name, weight in named if weight.requires_grad and name not in trained],
+        "unused_parameters": unused_names(model, step.ready),
         "layer_drop": layer_drop or step.layer_drop or _drops_layers(model),
     }
     return {key: value for key, value in traits.items() if value}

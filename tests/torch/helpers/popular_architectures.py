@@ -115,7 +115,8 @@ def main(library: str, name: str, directory: str) -> None:
         small = exported(write(library, name, Path(directory), SMALL[name]), *[f"--image-size={side}"] * bool(side))
     Path(directory, "model.json").write_text(json.dumps(whole))
     recorded = {one["name"]: one["shape"] for one in whole["tensors"] + whole.get("frozen_tensors", [])}
-    orders = [one["name"] for one in small["tensors"]], real_order(directory, side, small["assumptions"][0])
+    gradients = [one["name"] for one in small["tensors"] if not one.get("unused")]
+    orders = gradients, real_order(directory, side, small["assumptions"][0])
     print(json.dumps({"parameters": [recorded, parameters], "order": orders}))
 
 
