@@ -37,7 +37,14 @@ PLANS_IN_TRAINING = [
     "tests/torch/test_defer_updates_clock.py",
 ]
 ADVISED_CODE = ["tests/torch/test_sharded.py", "tests/torch/test_advised_code.py"]
-MODELS = ["tests/torch/test_networks.py", "tests/torch/test_sharded.py", "tests/torch/shapes/*", "python/tests/*"]
+UNUSED_PARAMETERS = "tests/torch/test_unused_parameters.py"
+MODELS = [
+    "tests/torch/test_networks.py",
+    "tests/torch/test_sharded.py",
+    "tests/torch/shapes/*",
+    "python/tests/*",
+    UNUSED_PARAMETERS,
+]
 MEASURING = [*BINARY, *GPU, *HOSTS, "asan"]
 PLANNING = [
     *BINARY,
@@ -106,6 +113,7 @@ RULES: dict[str, list[str]] = {
     "python/mergewise_export/*": [
         "python/tests/*",
         "tests/torch/shapes/*",
+        UNUSED_PARAMETERS,
         "tests/cli/test_help.py",
         "ci/tests/test_wheel.py",
     ],

@@ -2,7 +2,10 @@
 """The printed code trains what it would without us: that for DDP any model, and that for FSDP the listed ones."""
 
 import json
+import re
 import uuid
+from pathlib import Path
+from typing import Any
 
 import pytest
 from hugging_face_configs import write_config
@@ -93,6 +96,83 @@ def test_two_steps_have_the_gradients_and_buffers_of_ddp(ask, tmp_path, framewor
     )["advice"]["settings"]
     found = ask("compare_ddp", family=family, framework=framework, code=advice["code"])
     assert len(found["gradients"]) == 2 and max(*found["gradients"], found["buffers"]) < TOLERANCE
+
+
+# A model with batch norms gets a table of settings. These scripts put its rows where a user would.
+TABLE_SCRIPTS = {
+    "pytorch": """
+{mesh}
+{types}
+for block in [one for one in model.modules() if type(one).__name__ == "ResNetConvLayer"]:
+    {each block}
+{then the model}
+{batch norms}
+optimizer = adam(model)
+for batch in loader:
+    loss_of(model, batch).backward()
+    optimizer.step()""",
+    "trainer": """
+{batch norms}
+keys = dict({FSDP2}, {types})
+keys["fsdp_config"]["transformer_layer_cls_to_wrap"] = ["ResNetConvLayer"]
+Trainer(model, TrainingArguments(**keys), train_dataset=dataset).train()""",
+    "accelerate": """
+{batch norms}
+FullyShardedDataParallelPlugin = functools.partial(
+    FullyShardedDataParallelPlugin, auto_wrap_policy="transformer_based_wrap",
+    transformer_cls_names_to_wrap=["ResNetConvLayer"])
+accelerator = Accelerator({FSDP2}, {types})
+model, optimizer, loader = accelerator.prepare(model, adam(model), loader)
+for batch in loader:
+    accelerator.backward(loss_of(model, batch))
+    optimizer.step()""",
+}
+TABLE_IMPORTS = """import functools, torch
+from accelerate import Accelerator, FullyShardedDataParallelPlugin
+from torch.distributed.device_mesh import init_device_mesh
+from torch.distributed.fsdp import MixedPrecisionPolicy, fully_shard
+from transformers import Trainer, TrainingArguments"""
+
+
+def settings_table(model: Path, framework: str, arithmetic: str) -> dict[str, str]:
+    """Takes memory away until FSDP is advised, and returns the rows of its table."""
+    flags = f"--gpu a100 --gpus-per-node 2 --compressor none --no-report --framework {framework}"
+    command = ("simulate", "--model", model, "--arithmetic", arithmetic, "-o", model.parent / "o", *flags.split())
+    needed = mergewise(*command, "--strategy", "ddp")["cases"][0]["memory"]["needed_bytes"]
+    for percent in range(100, 10, -2):
+        (advice,) = mergewise(*command, "--gpu-memory", f"{needed * percent // 100:.0f}B")["advice"]["settings"]
+        if "fsdp_settings" in advice:
+            return dict(advice["fsdp_settings"]["rows"])
+    pytest.fail("no memory gives a table for FSDP")
+
+
+@pytest.mark.parametrize(
+    ("framework", "arithmetic", "dtype"),
+    [
+        ("pytorch", "bf16", "bfloat16"),
+        ("pytorch", "fp32", "float32"),
+        nightly("pytorch", "fp16", "float16"),
+        nightly("trainer", "bf16", "bfloat16"),
+        nightly("accelerate", "bf16", "bfloat16"),
+    ],
+)
+def test_the_settings_for_fsdp_train_a_model_with_batch_norms(
+    ask: Any, tmp_path: Path, framework: str, arithmetic: str, dtype: str
+) -> None:
+    (tmp_path / "m.json").write_text(json.dumps(ask("record", 1, family="resnet")))
+    rows = settings_table(tmp_path / "m.json", framework, arithmetic)
+    assert ("batch norms" in rows) == (arithmetic != "fp32")
+
+    def train(rows: dict[str, str]) -> Any:
+        code = TABLE_IMPORTS + TABLE_SCRIPTS[framework].format_map({"batch norms": ""} | rows)
+        return ask("compare_batch_norms", framework=framework, code=code, dtype=dtype)
+
+    found = train(rows)
+    print(found)
+    assert "error" not in found and max(found.values()) < TOLERANCE
+    # The table warns of this error.
+    if rows.pop("batch norms", None):
+        assert re.search("(?i)type", train(rows)["error"])
 
 
 @pytest.fixture(scope="module")

@@ -8,6 +8,7 @@ import json
 import os
 import sys
 from pathlib import Path
+from typing import Any
 
 import forked_ranks
 import lightning
@@ -241,6 +242,34 @@ def compare_sharded(config, lora, framework, code):
         "saved": any(Path().rglob("checkpoint*/*")),
         "generated": answer.shape[1] - prompt.shape[1],
     }
+
+
+def compare_batch_norms(framework: str, code: str, dtype: str) -> dict[str, Any]:
+    """Compares the first step of a sharded ResNet with that of a copy in 16 bits."""
+    start(sys.argv[1], max_grad_norm=0, save_strategy="no", average_tokens_across_devices=False)
+    build, sample = FAMILIES["resnet"]
+    torch.manual_seed(0)
+    model = build().train()
+    reference = copy.deepcopy(model).to(getattr(torch, dtype))
+    model.get_input_embeddings = lambda: (
+        None
+    )  # Accelerate asks for them, and Transformers' ResNet would raise an error.
+    torch.manual_seed(dist.get_rank())
+    dataset = Samples([sample() for _ in range(BATCH * (1 if framework == "pytorch" else 2))])
+    try:
+        (found,) = run(code, model, dataset, DataLoader(dataset, BATCH), adam=adam)
+    except RuntimeError as error:
+        return {"error": str(error)}
+    (batch,) = dataset.given
+    loss_of(reference, batch | {"pixel_values": batch["pixel_values"].to(reference.dtype)}).backward()
+    expected = {name: gathered(weight.grad) / dist.get_world_size() for name, weight in reference.named_parameters()}
+    for gradient in expected.values():
+        dist.all_reduce(gradient)
+    means = (
+        {name: gathered(buffer) for name, buffer in one.named_buffers() if name.endswith("running_mean")}
+        for one in (model, reference)
+    )
+    return {"gradients": gradient_error(found, expected), "statistics": gradient_error(*means)}
 
 
 def two_epochs(directory, config, lora, framework, code, resumes):
