@@ -69,7 +69,8 @@ def test_a_small_saving_precedes_only_a_lossy_advice(program: Any, tmp_path: Pat
     lossy = advice_for(program, model, "--option", "bucket_cap_mb=500")
     assert re.match("Freezing.*less than 2 %.*lossy", lossy["action"]) and "Freezing" not in lossy["headline"]
     lossless = advice_for(program, model, "--option", "bucket_cap_mb=500", "--compressor", "none")
-    assert "Freezing" in lossless["notes"][-1] and "Freezing" not in lossless["headline"] + lossless["action"]
+    assert "Freezing" in " ".join(lossless["notes"])
+    assert "Freezing" not in lossless["headline"] + lossless["action"]
 
 
 def test_a_run_sends_them_and_names_the_saving(program: Any, tmp_path: Path) -> None:

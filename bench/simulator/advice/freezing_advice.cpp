@@ -67,7 +67,8 @@ std::string unused_share_text(const Profile& profile) {
 std::string advise_freezing(SettingAdvice& advice, const Profile& profile) {
   const Question& asked = advice.question;
   const bool has_unused = std::ranges::any_of(profile.tensors, &ProfileTensor::unused);
-  if (!has_unused || !asked.sends || !asked.baseline || !advice.choice.advised) return "";
+  const bool can_run = asked.baseline && advice.outcome != AdviceOutcome::kTooLarge;
+  if (!has_unused || !asked.sends || !can_run) return "";
   const Candidate& baseline = asked.candidates[*asked.baseline];
   // FSDP reduces no gradient for an unused parameter.
   if (baseline.shards() || !TimeModel(profile).has_transfer_cost()) return "";
@@ -85,7 +86,8 @@ std::string advise_freezing(SettingAdvice& advice, const Profile& profile) {
   if (std::max(gain, further_gain) < kMinBucketGain) {
     const std::string sentence = fmt::format("{} would save less than {} of the step.", subject,
                                              percent_text(kMinBucketGain, 0));
-    if (asked.candidates[*advice.choice.advised].lossy()) {
+    const bool is_lossy = advice.choice.advised && asked.candidates[*advice.choice.advised].lossy();
+    if (is_lossy) {
       advice.action.insert(0, sentence + " ");
     } else {
       advice.notes.push_back(sentence);
@@ -94,7 +96,7 @@ std::string advise_freezing(SettingAdvice& advice, const Profile& profile) {
   }
   advice.action.insert(0,
                        "If no step needs the unused parameters, first freeze them with "
-                       "`requires_grad_(False)`, and export the model again. Otherwise: ");
+                       "`requires_grad_(False)`, and export the model again. ");
   // Layer drop can still need that argument, and a profile does not tell.
   const std::string further =
       order_matters ? fmt::format(", or {} if DDP then runs without `find_unused_parameters`",
