@@ -36,6 +36,7 @@ struct ScreenVerdict {
 enum class Warning {
   kUntimed,
   kDistrusted,
+  kStalledSteps,
   kHostsAndLinks,
   kSkippedJobs,
   kUnmeasured,

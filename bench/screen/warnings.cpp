@@ -13,11 +13,15 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 
 namespace mergewise {
 namespace {
 
 constexpr std::size_t kMaxWarnedNames = 3;
+// Both are multiples of a case's median step.
+constexpr double kStalledStep = 1.5;
+constexpr double kNotableMeanStep = 1.1;
 
 void add_unless_present(std::vector<std::string>& texts, std::string text) {
   if (!text.empty() && std::ranges::count(texts, text) == 0) texts.push_back(std::move(text));
@@ -79,6 +83,31 @@ class WarningFinder {
       worst.back().flags = verdict_.rows[i].flags;
     }
     return distrust_text(worst, "the times marked \"!\"");
+  }
+
+  // The table has medians, which a minority of very long steps does not move.
+  [[nodiscard]] std::string stalled_steps() const {
+    const auto mean_against_median = [](const CaseRecord& record) -> std::optional<double> {
+      const std::vector<Nanoseconds>& steps = record.samples_ns;
+      if (!is_timed(record) || steps.empty()) return std::nullopt;
+      const Nanoseconds total = std::accumulate(steps.begin(), steps.end(), 0.0);
+      return total / static_cast<double>(steps.size()) / record.summary->median;
+    };
+    CaseList found;
+    double largest = 0;
+    for (std::size_t i = 0; i < cases_.size(); ++i) {
+      const double mean_step = evidence_.mean_of({i}, mean_against_median).value_or(0);
+      // Any machine has a single stall now and then.
+      const bool stalls = mean_step >= kNotableMeanStep && count_stalled_steps(i) > 1;
+      if (!stalls) continue;
+      found.push_back(i);
+      largest = std::max(largest, mean_step);
+    }
+    if (found.empty()) return "";
+    return fmt::format(
+        "In {}, some steps stalled, so the mean step is up to {} longer than the median shown. "
+        "Look for lost packets or a busy host.",
+        names(found), percent_text(largest - 1));
   }
 
   // Every case of a job has the findings on its hosts and links.
@@ -157,6 +186,18 @@ class WarningFinder {
   }
 
  private:
+  // The case must be timed in every launch.
+  [[nodiscard]] std::ptrdiff_t count_stalled_steps(std::size_t i) const {
+    std::ptrdiff_t count = 0;
+    for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
+      const CaseRecord& record = evidence_.cases(launch)[i];
+      const Nanoseconds limit = kStalledStep * record.summary->median;
+      count += std::ranges::count_if(record.samples_ns,
+                                     [limit](Nanoseconds step) { return step > limit; });
+    }
+    return count;
+  }
+
   [[nodiscard]] std::string names(const CaseList& found) const {
     const auto timed = static_cast<std::size_t>(std::ranges::count_if(cases_, is_timed));
     const auto has_time = [&](std::size_t index) { return is_timed(cases_[index]); };
@@ -257,6 +298,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
   }
   warnings.insert({
       {Warning::kDistrusted, find.distrusted()},
+      {Warning::kStalledSteps, find.stalled_steps()},
       {Warning::kUnmeasured, find.unmeasured()},
       {Warning::kLeftOutOfScore, find.on_scores(left_out_of_score_text)},
       {Warning::kMissedRatio, find.on_scores(missed_ratios_text)},

@@ -192,6 +192,26 @@ TEST_F(OneScreen, NoTableSplitsOrOverflowsWhateverItsNames) {
   }
 }
 
+TEST_F(OneScreen, WarnsOfStepsThatStallButNotOfOne) {
+  samples = 20;
+  add("ddp", 1, 100).samples_ns[3] *= 20;
+  add("wfbp", 2, 100);
+  EXPECT_EQ(warning_on(cases, Warning::kStalledSteps), "");
+  for (const std::size_t step : {2U, 7U, 12U, 17U}) cases[1].samples_ns[step] *= 4.5;
+  EXPECT_THAT(warning_on(cases, Warning::kStalledSteps),
+              StartsWith("In wfbp, some steps stalled, so the mean step is up to 70"));
+  EXPECT_THAT(printed(), HasSubstr("some steps stalled"));
+}
+
+TEST_F(OneScreen, TakesNoNoiseForStalls) {
+  noise = 0.1;
+  for (int trial = 0; trial < 200; ++trial) {
+    cases.clear();
+    add("ddp", 1, 100);
+    ASSERT_EQ(warning_on(cases, Warning::kStalledSteps), "") << trial;
+  }
+}
+
 TEST_F(OneScreen, TooFewSamplesNameTheLimitThatStoppedThem) {
   samples = 3;
   add("ddp", 1, 200);
