@@ -31,7 +31,7 @@ jobs:
           # This job repeats the first tier for the tests of NVTX, and checks the gate's list.
           - {name: cpu with CUDA, command: ci/with_cuda.sh ci/test.sh cpu sample}
           - {name: slow, command: ci/test.sh slow}
-          - {name: gpu, command: ci/with_cuda.sh ci/test.sh gpu}
+          - {name: emulated GPU, command: ci/with_cuda.sh ci/test.sh gpu}
           - {name: cuda12, command: ci/test.sh cuda12}
           - {name: integration, command: ci/test.sh integration}
           - {name: asan, command: ci/test.sh asan}

@@ -109,3 +109,39 @@ jobs:
         with:
           name: nightly
           path: out/nightly
+
+  # This is the recipe examples/ci/github-code.yml, with the last accepted commit as its base.
+  speed:
+    needs: due
+    if: contains(fromJSON(needs.due.outputs.jobs), 'speed')
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      MERGEWISE_ONE_GPU_TARGET: "ON"
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          path: new
+          fetch-depth: 0
+      - name: Take the last accepted commit as the base
+        run: base=$(new/ci/support/accepted_commit.sh) && echo "BASE=$base" >> "$GITHUB_ENV"
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          path: base
+          ref: ${{ env.BASE }}
+      - name: Let the new side serve as the installed Mergewise
+        run: new/ci/setup.sh && echo "$PWD/new/build/release/bin" >> "$GITHUB_PATH"
+      - name: Build both sides
+        run: |
+          base/ci/build.sh release mergewise
+          new/ci/build.sh release mergewise
+      - name: Run both sides, and let the installed Mergewise judge them
+        run: |
+          mergewise ab --label-base "$BASE" --label-new "$GITHUB_SHA" --html ab.html \
+            --base 'base/build/release/bin/mergewise run ci -o {out}' \
+            --new 'new/build/release/bin/mergewise run ci -o {out}'
+      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+        if: always()
+        with:
+          name: speed
+          path: ab.html

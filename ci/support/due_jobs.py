@@ -13,7 +13,7 @@ from pathlib import Path
 
 # These install the newest dependencies, which change without a commit.
 WEEKLY = {"aarch64", "cuda_torch", "newest", "newest_torch"}
-OUTSIDE_MATRIX = ("aarch64", "micro")
+OUTSIDE_MATRIX = ("aarch64", "micro", "speed")
 
 
 def nightly_parts() -> list[str]:

@@ -4,6 +4,7 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -98,6 +99,38 @@ def test_a_commit_can_accept_slower_microbenchmarks(tmp_path, message, base):
     # The script ends where it would build, because this repository has no sources.
     said = subprocess.run([script], capture_output=True, text=True, check=False).stdout
     assert f"the base is {git('rev-parse', base)};" in said
+
+
+def test_the_night_compares_our_own_speed_by_the_shipped_recipe():
+    recipe = yaml.safe_load((SOURCE / "examples/ci/github-code.yml").read_text())["jobs"]["speed"]
+    night = workflow("nightly")["jobs"]["speed"]
+    shipped, own = ([step["run"] for step in job["steps"] if "run" in step] for job in (recipe, night))
+    assert own[-2:] == shipped[1:] and "mergewise run ci" in own[-1] and night["env"] == recipe["env"]
+
+
+@pytest.mark.parametrize(("message", "base"), [("Slower.", "HEAD~2"), ("Accept-Slowdown: it is exact now", "HEAD~1")])
+def test_the_base_of_that_comparison_moves_only_when_a_commit_accepts_a_slowdown(tmp_path, message, base):
+    def git(*words):
+        command = ["git", "-C", tmp_path / "new", "-c", "user.name=ci", "-c", "user.email=ci@example.com", *words]
+        return subprocess.check_output(command, text=True).strip()
+
+    (tmp_path / "new/ci/support").mkdir(parents=True)
+    shutil.copy(SOURCE / "ci/support/accepted_commit.sh", tmp_path / "new/ci/support")
+    git("init", "-q")
+    git("commit", "--allow-empty", "-m", "old", "-m", "Accept-Slowdown: before the tracking began")
+    git("add", ".")
+    for text in ("track", message, "later"):
+        git("commit", "--allow-empty", "-m", "change", "-m", text)
+    step = next(step for step in workflow("nightly")["jobs"]["speed"]["steps"] if "run" in step)
+    subprocess.run(["bash", "-ec", step["run"]], cwd=tmp_path, check=True, env=os.environ | {"GITHUB_ENV": "env"})
+    assert (tmp_path / "env").read_text() == f"BASE={git('rev-parse', base)}\n"
+
+
+def test_only_a_workflow_that_is_started_by_hand_is_named_after_real_gpus():
+    gpu = workflow("gpu")
+    assert list(gpu[True]) == ["workflow_dispatch"]  # YAML reads the key `on` as true.
+    assert any(step.get("run", "").startswith("ci/gpu_check.sh") for step in gpu["jobs"]["check"]["steps"])
+    assert "gpu" not in [job["name"] for job in CHECK["strategy"]["matrix"]["include"]]
 
 
 @pytest.mark.parametrize("job", [CHECK, NIGHTLY], ids=["ci", "nightly"])

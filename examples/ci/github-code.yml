@@ -7,10 +7,12 @@ jobs:
   speed:
     runs-on: self-hosted
     env:
-      BASE: ${{ github.event.pull_request.base.sha }}
       MERGEWISE_ONE_GPU_TARGET: "ON"
     steps:
-      - {uses: actions/checkout@v6, with: {path: new}}
+      - {uses: actions/checkout@v6, with: {path: new, fetch-depth: 2}}
+      # GitHub merges the pull request onto the newest commit of its target, but the event can name an older one.
+      - name: Take the first parent of that merge as the base
+        run: base=$(git -C new rev-parse --verify HEAD^1) && echo "BASE=$base" >> "$GITHUB_ENV"
       - {uses: actions/checkout@v6, with: {path: base, ref: "${{ env.BASE }}"}}
       - name: Build both sides
         run: |

@@ -9,9 +9,11 @@ jobs:
     env:
       # These are options of mergewise-export, which runs in the top directory of each side.
       MODEL: --model model:build --batch 32 --input-shape 3,224,224
-      BASE: ${{ github.event.pull_request.base.sha }}
     steps:
-      - {uses: actions/checkout@v6, with: {path: new}}
+      - {uses: actions/checkout@v6, with: {path: new, fetch-depth: 2}}
+      # GitHub merges the pull request onto the newest commit of its target, but the event can name an older one.
+      - name: Take the first parent of that merge as the base
+        run: base=$(git -C new rev-parse --verify HEAD^1) && echo "BASE=$base" >> "$GITHUB_ENV"
       - {uses: actions/checkout@v6, with: {path: base, ref: "${{ env.BASE }}"}}
       - name: Copy the config ci, with your model as its workload
         run: |

@@ -116,6 +116,32 @@ def test_every_recipe_says_what_it_detects_and_has_a_test():
         assert f"(../examples/ci/{recipe.name})" in (ROOT / "docs/tracking.md").read_text()
 
 
+@pytest.mark.parametrize("recipe", ["github-code.yml", "github-model.yml"])
+def test_the_base_of_a_pull_request_is_the_commit_onto_which_it_was_merged(recipe):
+    def git(*words):
+        command = ["git", "-c", "user.name=ci", "-c", "user.email=ci@example.com", *words]
+        return subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip()
+
+    git("init", "-b", "main", "origin")
+    for words in (
+        "commit --allow-empty -m opened",
+        "checkout -b topic",
+        "commit --allow-empty -m proposed",
+        "checkout main",
+        "commit --allow-empty -m meanwhile",
+        "checkout -b merged",
+        "merge --no-ff -m merge topic",
+    ):
+        git("-C", "origin", *words.split())
+    text = (RECIPES / recipe).read_text()
+    git(
+        "clone", "--depth", re.search(r"path: new, fetch-depth: (\d+)", text)[1], Path.cwd().as_uri() + "/origin", "new"
+    )
+    step = re.search(r"run: (.*GITHUB_ENV.*)", text)[1]
+    subprocess.run(["bash", "-ec", step], check=True, env=os.environ | {"GITHUB_ENV": "env"})
+    assert Path("env").read_text() == f"BASE={git('-C', 'origin', 'rev-parse', 'main')}\n"
+
+
 @pytest.mark.slow
 def test_a_slower_nccl_turns_the_gitlab_job_red(mergewise):
     def logs(night, factor, version):
