@@ -58,6 +58,7 @@ _CASE_KEYS = (
     "slowed_by_ns",
     "trust",
     "predicted_ns",
+    "predicted_parts",
     "optimal_ns",
     "breakdown",
 )

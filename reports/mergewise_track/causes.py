@@ -43,11 +43,16 @@ class Cause:
             (self.not_recorded if found is None else self.unchanged).append(aspect)
 
     @property
-    def sentences(self) -> list[str]:
-        found = [
+    def changes(self) -> list[str]:
+        """A sentence for each aspect that changed."""
+        return [
             f"Changed {aspect}: {'; '.join(own if isinstance(own, str) else own.short for own in changes)}."
             for aspect, changes in self.changed.items()
         ]
+
+    @property
+    def sentences(self) -> list[str]:
+        found = self.changes
         found += [f"No change found in: {', '.join(self.unchanged)}."] * bool(self.unchanged)
         if self.varying:
             found.append(f"These vary, but do not separate the slow runs from the fast: {', '.join(self.varying)}.")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Defines how a case's collectives are judged by their own durations, and adds that verdict to the step's.
 
-A step that is nearly all compute hides a slower network. Only a regression of the collectives changes an exit code.
+A step that is nearly all compute hides a slower network.
 """
 
 import math

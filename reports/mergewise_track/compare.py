@@ -290,11 +290,11 @@ def _collectives_of(case: _Case) -> Row | None:
 
 
 def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[str, list[Row]]:
-    """Returns the verdicts on the compute, the compressor and the plan, by the name of their case."""
+    """Returns the verdicts on the parts of the steps, by the name of their case."""
     tests: dict[step_parts.Test, list[tuple[_Case, step_parts.Part, Row]]] = {}
     for case in cases:
         step, (old, new) = case
-        for part in step_parts.parts_of(_details(old), _details(new), step.refitted):
+        for part in step_parts.parts_of(_details(old), _details(new), step.refitted, latest=_details(new)):
             values = [
                 [value for run in side if run.value and (value := part.value(run.details, run.value))]
                 for side in (old, new)
@@ -306,7 +306,7 @@ def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[st
         level = alpha * collectives.ALPHA_SHARE if test.is_beside_step else alpha
         _judge_times([row for *_, row in members], max(threshold, test.least_threshold), level)
         for (step, (old, new)), part, row in members:
-            if checked := part.checked(row, _details(old), _details(new)):
+            if checked := part.checked(row, step, _details(old), _details(new)):
                 found.setdefault(step.name, []).append(checked)
     return found
 
@@ -336,18 +336,22 @@ def _with_other_figures(
             relative.get(step.name),
             links.get(step.name),
             sent.get(step.name),
-            len({run.ratio_batch for run in _details(old + new)}) == 1,
+            _details(old + new),
         )
         if step.refitted
         else step
         for step, (old, new) in cases
     ]
     # Cases that differ on purpose may trade one part for another, so their steps decide wherever they can.
-    parts = _judged_parts(refitted if has_other_work else compared + refitted, threshold, alpha)
+    with_parts = {step.name for step, _ in (refitted if has_other_work else compared + refitted)}
+    parts = _judged_parts(
+        [(step, sides) for step, (_, sides) in zip(steps, cases, strict=True) if step.name in with_parts],
+        threshold,
+        alpha,
+    )
     steps = [step_parts.judged(step, parts.get(step.name, []), threshold) for step in steps]
-    return steps + [
-        slower for step in steps if step.name in sent for slower in collectives.attach(step, sent[step.name])
-    ]
+    slower = [own for step in steps if step.name in sent for own in collectives.attach(step, sent[step.name])]
+    return [step_parts.with_noisy_part(step, threshold) for step in steps] + slower
 
 
 def compare(

@@ -52,6 +52,9 @@ class Details(Struct, frozen=True, omit_defaults=True):
     against_optimal: Amount = 0  # The predicted step of such a job, divided by that of `optimal`.
     # The time that a step spent in a real compressor. The key names what was sent.
     compressing: dict[str, Amount] = {}
+    mean_step: Amount = 0  # The mean step, divided by the median one. Steps that stall raise only the mean.
+    stalling: Amount = 0  # The same, but without a stall that is the only one of its run.
+    overlap_cost: Amount = 0  # A fitted job's predicted step, divided by that without the slowdown of its compute.
     label: str = ""  # What `run` calls the case's strategy, if that is more than its id.
 
     @property
@@ -133,5 +136,8 @@ def pooled(runs: Sequence[Details]) -> Details:
         unscaled_ns=_known_median(run.unscaled_ns for run in runs),
         against_optimal=_known_median(run.against_optimal for run in runs),
         compressing=_medians(run.compressing for run in runs),
+        mean_step=_known_median(run.mean_step for run in runs),
+        stalling=_known_median(run.stalling for run in runs),
+        overlap_cost=_known_median(run.overlap_cost for run in runs),
         label=runs[-1].label,
     )

@@ -11,6 +11,7 @@ from dataclasses import replace
 from statistics import median, median_low
 
 from mergewise_track.details import Details
+from mergewise_track.fitted_jobs import has_grown
 from mergewise_track.verdicts import Row
 
 _SAME_LENGTH = math.log(1.05)  # Two fits to one link give passes within this of each other.
@@ -34,11 +35,19 @@ def _may_follow_from_batch(old: Sequence[Details], new: Sequence[Details]) -> bo
     return math.log(before / after) > min(_SAME_LENGTH, _LEAST_SHARE * math.log(shrinkage))
 
 
+def may_follow_from_shorter_passes(row: Row, old: Sequence[Details], new: Sequence[Details]) -> bool:
+    """Whether a step that is divided by its passes may have grown only because they got shorter."""
+    before, after = (median(run.passes_ns for run in side) for side in (old, new))
+    if not (row.base and row.new and before > after > 0):
+        return False
+    with_same_other_costs = 1 + max(row.base - 1, 0) * before / after
+    return row.new < (1 + (row.threshold or 0)) * with_same_other_costs
+
+
 def checked(row: Row, old: Sequence[Details], new: Sequence[Details]) -> Row | None:
     """Returns the verdict on the compute, or None if the base side was as slow whenever it had the new batch."""
     old, new = ([run for run in side if run.ratio_batch and run.passes_ns] for side in (old, new))
-    is_suspect = row.fails or row.looks_slower(math.log1p(row.threshold or 0))
-    if not (is_suspect and old and new and _may_follow_from_batch(old, new)):
+    if not (has_grown(row) and old and new and _may_follow_from_batch(old, new)):
         return row
     batch = _batch(new)
     before, after = (

@@ -21,6 +21,7 @@ LINK_PREFIX, RELATIVE_PREFIX = "calibrated all-reduce of ", "step against "
 PREDICTION = "its prediction"
 # A calibration times each size only a few times.
 MIN_THRESHOLD = 0.1
+_SAME_STEP = math.log(1.05)
 
 
 def threshold_for(step_threshold: float) -> float:
@@ -29,6 +30,22 @@ def threshold_for(step_threshold: float) -> float:
 
 def by_preference(references: Iterable[str]) -> list[str]:
     return sorted(set(references), key=lambda name: (name == PREDICTION, name))
+
+
+def _has_faster_link(step: Row) -> bool:
+    return bool(step.link and step.link.apparent_slowdown <= -math.log1p(step.link.threshold or MIN_THRESHOLD))
+
+
+def follows_faster_link(step: Row) -> bool:
+    """Whether the case was fitted to a faster link, and its step is no longer for it.
+
+    Latencies and other fixed costs weigh more in the shorter job, so its quotients can grow although nothing got worse.
+    """
+    return _has_faster_link(step) and step.apparent_slowdown < _SAME_STEP
+
+
+def has_grown(row: Row) -> bool:
+    return row.fails or row.looks_slower(math.log1p(row.threshold or 0))
 
 
 def with_worse_plan(step: Row, usual: Sequence[Details], newest: Details, threshold: float) -> Row:
@@ -40,6 +57,8 @@ def with_worse_plan(step: Row, usual: Sequence[Details], newest: Details, thresh
     def stands_out(value: float, earlier: Sequence[float]) -> bool:
         return value > max((1 + threshold) * median(earlier), *earlier)
 
+    if step.confounded or follows_faster_link(step):
+        return step
     if any(run.plans.keys() & newest.plans.keys() for run in usual):
         return step
     steps, predicted = by_key(run.relative for run in usual), by_key(run.predicted for run in usual)
@@ -56,12 +75,34 @@ def _looks_changed(link: Row) -> bool:
     return link.verdict == "faster" or link.looks_slower(math.log1p(link.threshold or 0))
 
 
-def judged(step: Row, relative: Row | None, link: Row | None, collectives: Row | None, has_one_batch: bool) -> Row:
+def _on_faster_link(step: Row, relative: Row, link: Row, is_slowed: bool) -> Row | None:
+    """Returns the row of a case whose relative step grew, if the fit to a faster link may explain that."""
+    if follows_faster_link(step):
+        advice = f"its {relative.name} grew, which a job that is fitted to a faster link may explain"
+        withdrawn = replace(relative, verdict="not comparable", fails=False, advice=advice, began=None)
+        return replace(step, relative=withdrawn).judged_as(link).with_remark(advice)
+    if not (is_slowed and _has_faster_link(step)):
+        return None
+    # Waits replace the time that the link gained. Small messages cannot share them, so the step can even get longer.
+    advice = (
+        "its link got faster and is slowed by longer waits, which alone may explain that: compare the strategies "
+        "on one network, or accept the new link as the baseline"
+    )
+    doubted = replace(relative, verdict="unclear", fails=False, confounded=True, advice=advice, more_launches=None)
+    return replace(step, relative=doubted).judged_as(doubted)
+
+
+def judged(step: Row, relative: Row | None, link: Row | None, collectives: Row | None, runs: Sequence[Details]) -> Row:
     """Returns the step's row with the verdict of its relative step or of its link.
 
-    It keeps its own verdict if nothing failed, and the link is unknown or does not explain a far slower step.
+    It keeps its own verdict if nothing failed, and the link is unknown or does not explain a far slower step. `runs`
+    are those of both sides, and end with a new one.
     """
+    has_one_batch = len({run.ratio_batch for run in runs}) == 1
     step, network = replace(step, relative=relative, link=link), link or collectives
+    if link and relative and has_grown(relative):
+        if explained := _on_faster_link(step, relative, link, is_slowed=bool(runs[-1].waits)):
+            return explained
     if not (decisive := next((row for row in (link, relative) if row and row.fails), None)):
         if not network or (has_one_batch and step.apparent_slowdown - max(network.slowdown, 0) >= FAR_SLOWER):
             return step

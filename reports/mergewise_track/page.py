@@ -49,7 +49,7 @@ def _worst(comparison: Comparison) -> str:
     if row is None or (comparison.exit_code and not row.fails):
         return ""
     _, name, base, new, *_ = texts.cells(row)
-    change = texts.change(row.ratio) + texts.judged_figure(row)
+    change = texts.change(row.ratio) + row.within(row.shown)
     return f"{name}: {change}, from {base} to {new}." if row.ratio else f"{name}: {row.verdict}."
 
 

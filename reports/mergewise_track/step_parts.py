@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Defines how the compute, the compressor and the plan of a case are judged apart from its step.
+"""Defines how the parts of a step are judged: its compute, compressor, plan, overlap and stalls.
 
 A fit to a ratio cancels their losses out of the step, and a step that is nearly all communication dilutes them.
 """
@@ -7,10 +7,11 @@ A fit to a ratio cancels their losses out of the step, and a step that is nearly
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from statistics import median, median_low
+from enum import Enum, auto
+from statistics import median_low
 from typing import NamedTuple
 
-from mergewise_track import collectives, fitted_batches, fitted_jobs
+from mergewise_track import collectives, fitted_batches, fitted_jobs, stalls
 from mergewise_track.causes import GRADIENTS, plan_change
 from mergewise_track.details import Details, buckets_by_plan
 from mergewise_track.verdicts import Row
@@ -29,15 +30,36 @@ class Test(NamedTuple):
     unit: str = "ns"
 
 
+class Confounder(Enum):
+    """What else can make a part's figure grow."""
+
+    NONE = auto()
+    SMALLER_BATCH = auto()
+    FASTER_LINK = auto()
+    SHORTER_PASSES = auto()
+    SHORTER_MEDIAN = auto()
+
+
 @dataclass(frozen=True)
 class Part:
     test: Test
     value: Callable[[Details, float], float]  # It takes a run's details and step, and gives 0 if the run lacks it.
-    follows_batch: bool = False
+    confounder: Confounder = Confounder.NONE
 
-    def checked(self, row: Row, old: Sequence[Details], new: Sequence[Details]) -> Row | None:
-        """Withdraws a loss that may come from another batch alone."""
-        return fitted_batches.checked(row, old, new) if self.follows_batch else row
+    def checked(self, row: Row, step: Row, old: Sequence[Details], new: Sequence[Details]) -> Row | None:
+        """Withdraws a loss that may come from the confounder alone."""
+        match self.confounder:
+            case Confounder.SMALLER_BATCH:
+                return fitted_batches.checked(row, old, new)
+            case Confounder.SHORTER_MEDIAN:
+                return stalls.checked(row, step)
+            case Confounder.FASTER_LINK:
+                is_explained = fitted_jobs.follows_faster_link(step)
+            case Confounder.SHORTER_PASSES:
+                is_explained = fitted_batches.may_follow_from_shorter_passes(row, old, new)
+            case Confounder.NONE:
+                is_explained = False
+        return None if is_explained and fitted_jobs.has_grown(row) else row
 
 
 def _beside_step(name: str) -> Test:
@@ -56,7 +78,7 @@ def _undisturbed_ns(run: Details) -> float:
 
 def _compute(old: Sequence[Details], newest: Details, refitted: bool) -> Iterator[Part]:
     if newest.scaled:
-        yield Part(Test("compute before scaling"), lambda run, _: run.unscaled_ns, follows_batch=True)
+        yield Part(Test("compute before scaling"), lambda run, _: run.unscaled_ns, Confounder.SMALLER_BATCH)
         # The entries of earlier releases lack the factor, but it cancels out of this quotient.
         if not old[-1].unscaled_ns and not newest.modeled:
             yield Part(
@@ -64,12 +86,12 @@ def _compute(old: Sequence[Details], newest: Details, refitted: bool) -> Iterato
                 lambda run, _: _divided(run.passes_ns, run.layers.get("backward", 0)),
             )
     elif refitted:
-        yield Part(Test("compute per sample"), lambda run, _: run.sample_ns, follows_batch=True)
+        yield Part(Test("compute per sample"), lambda run, _: run.sample_ns, Confounder.SMALLER_BATCH)
     elif newest.ratio_batch:
         yield Part(
             _beside_step("compute per sample"),
             lambda run, _: _divided(_undisturbed_ns(run), run.ratio_batch),
-            follows_batch=True,
+            Confounder.SMALLER_BATCH,
         )
     elif newest.passes_ns:
         yield Part(_beside_step("compute"), lambda run, _: _undisturbed_ns(run))
@@ -107,25 +129,47 @@ def _prediction(old: Sequence[Details], new: Sequence[Details]) -> Iterator[Part
     if references - {fitted_jobs.PREDICTION}:
         return
     if has_new_plan and old[-1].against_optimal and new[-1].against_optimal:
-        yield Part(Test("predicted step against optimal", unit=""), lambda run, _: run.against_optimal)
+        yield Part(
+            Test("predicted step against optimal", unit=""), lambda run, _: run.against_optimal, Confounder.FASTER_LINK
+        )
     elif has_new_plan or (new[-1].relative and not references):
         yield Part(
             Test("step against its compute", fitted_jobs.MIN_THRESHOLD, unit=""),
             lambda run, step: _divided(step, run.passes_ns),
+            Confounder.FASTER_LINK,
         )
-    # This covers the remaining costs, such as the update's. They would also weigh more beside shorter passes.
-    before, after = (median(run.passes_ns for run in side) for side in (old, new))
-    if old[-1].ratio_batch == new[-1].ratio_batch and after * (1 + fitted_jobs.MIN_THRESHOLD) >= before:
-        yield Part(
-            Test("predicted step against its compute", collectives.MIN_THRESHOLD, unit=""), _predicted_against_compute
-        )
+    # This covers the remaining costs, such as the update's.
+    yield Part(
+        Test("predicted step against its compute", unit=""), _predicted_against_compute, Confounder.SHORTER_PASSES
+    )
 
 
-def parts_of(old: Sequence[Details], new: Sequence[Details], refitted: bool) -> Iterator[Part]:
-    """Yields what to judge of a case with these runs. In a history, `old` ends with the baseline."""
+def _overlap() -> Part:
+    """Each run calibrates the slowdown of its compute, so the prediction follows it, and so does DDP's step."""
+    test = Test("cost of overlap", is_beside_step=True, unit="")
+    return Part(test, lambda run, _: run.overlap_cost, Confounder.FASTER_LINK)
+
+
+def _stalls(latest: Sequence[Details]) -> Part:
+    test = Test("mean step against the median", stalls.MIN_THRESHOLD, is_beside_step=True, unit="")
+    if stalls.in_every_run(latest):
+        return Part(test, lambda run, _: run.mean_step, Confounder.SHORTER_MEDIAN)
+    return Part(test, lambda run, _: run.stalling, Confounder.SHORTER_MEDIAN)
+
+
+def parts_of(
+    old: Sequence[Details], new: Sequence[Details], refitted: bool, latest: Sequence[Details]
+) -> Iterator[Part]:
+    """Yields what to judge of a case with these runs.
+
+    In a history, `old` ends with the baseline, `new` is the newest entry, and `latest` has the last few. Otherwise
+    `latest` is `new`.
+    """
     yield from _compute(old, new[-1], refitted)
     yield from _compressor(old, new[-1], refitted)
+    yield _stalls(latest)
     if refitted:
+        yield _overlap()
         yield from _prediction(old, new)
 
 
@@ -141,10 +185,32 @@ def judged(step: Row, parts: Sequence[Row], threshold: float) -> Row:
     suspects = [
         part for part in parts if part.confounded or part.looks_slower(math.log1p(min(part.threshold or 0, large)))
     ]
-    if step.fails or step.verdict == "not comparable" or not suspects:
+    if step.fails or step.confounded or step.verdict == "not comparable" or not suspects:
         return step
     worst = max(suspects, key=lambda part: (part.confounded, part.slowdown))
     if step.refitted or worst.confounded:
         return step.judged_as(worst)
-    remark = f"its {worst.name} looks {worst.ratio:.2f} times as high, which is not yet certain"
-    return replace(step, advice="; ".join(filter(None, [remark, step.advice])))
+    return step.with_remark(f"its {worst.name} looks {worst.ratio:.2f} times as high, which is not yet certain")
+
+
+def with_noisy_part(step: Row, threshold: float) -> Row:
+    """Makes a case that passes `unclear` if its network or another part is too noisy to rule a large loss out."""
+    large = math.log1p(collectives.threshold_for(threshold))
+
+    def is_too_noisy(part: Row) -> bool:
+        # A single slow entry of a history is no sign of noise, and the next one decides it.
+        if part.verdict != "unclear" or part.unconfirmed:
+            return False
+        return part.slowdown >= large or math.log(part.high or 1) > 2 * large
+
+    if step.fails or step.confounded or not step.is_judged(large):
+        return step
+    # Both figures measure the network, so a verdict on one of them is enough.
+    network = [own for own in (step.link, step.collectives) if own]
+    if any(own.verdict != "unclear" for own in network):
+        network = []
+    noisy = [part for part in (*network, *step.parts) if is_too_noisy(part)]
+    if not noisy:
+        return step
+    worst = max(noisy, key=lambda part: part.high or 0)
+    return replace(step.judged_as(worst), due=step.due, low_power=step.low_power or worst.low_power)

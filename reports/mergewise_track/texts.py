@@ -56,15 +56,10 @@ def cause_lines(comparison: Comparison) -> list[str]:
     return [f"Cause for {listed(cases, 1)}: {text}" for text, cases in names.items()]
 
 
-def judged_figure(row: Row) -> str:
-    """Names what a row's values are, for a text that leaves out its advice."""
-    return f" in its {row.name_of(row.shown)}" if row.judged_by else ""
-
-
 def finding(row: Row) -> str:
     """Describes what happened to a case, without advice."""
     _, name, base, new, ratio, *_ = cells(row)
-    figures = f"{judged_figure(row)}, {base} -> {new}, ratio {ratio}" if row.ratio else ""
+    figures = f"{row.within(row.shown)}, {base} -> {new}, ratio {ratio}" if row.ratio else ""
     return f"{name}: {row.verdict}{figures}" + (
         f", since {row.began}" if row.began else f" ({row.why_not_comparable})" * bool(row.why_not_comparable)
     )
@@ -179,7 +174,8 @@ def annotations(comparison: Comparison) -> str:
     errors = [_explained(row) for row in comparison.rows if row.fails]
     errors += [comparison.headline] * (comparison.exit_code == 3)
     gains = [sentence(row) for row in comparison.rows if row.verdict == "faster"]
-    warnings = [comparison.headline] * bool(comparison.trust["text"] or (comparison.low_power and not errors))
+    is_doubtful = comparison.suspicion or comparison.trust["text"] or (comparison.low_power and not errors)
+    warnings = [comparison.headline] if is_doubtful else []
     warnings += note_lines([note for note in comparison.notes if not note.fails])
     kinds = (("error", errors), ("warning", warnings), ("notice", gains))
     return "".join(

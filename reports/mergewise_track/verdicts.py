@@ -19,6 +19,7 @@ from mergewise_track.sides import Side
 ORDER = ("slower", "differs", "missing", "not comparable", "unclear", "faster", "same", "skipped")
 _DECIDED = ("slower", "differs", "faster", "same")
 _TOO_WIDE = math.log(1.2)  # An unclear case whose interval reaches this far could hide a regression that matters.
+_NOTABLE = math.log(1.1)  # Among many cases, some look slower by less than this every night.
 
 
 @dataclass
@@ -52,23 +53,37 @@ class Row:
     # Such a case takes one of these two verdicts as its own.
     link: "Row | None" = None  # on the calibrated all-reduce
     relative: "Row | None" = None  # on the step, divided by that of its run's DDP or by its prediction
-    parts: "list[Row]" = field(default_factory=list)  # The verdicts on its compute, compressor and plan.
-    # The name of the link, relative step or part that gave the verdict and the ratio. `base` and `new` stay the steps.
+    parts: "list[Row]" = field(default_factory=list)  # The verdicts on the figures of step_parts.py.
+    # The name of the other figure that gave the verdict and the ratio. `base` and `new` stay the steps.
     judged_by: str = ""
-    confounded: bool = False  # Its compute looks slower, but another batch may explain that.
+    confounded: bool = False  # It looks slower, but another batch, or the waits of a faster link, may explain that.
+    unconfirmed: bool = False  # Only the newest entry of a history deviates, so the next one decides.
+    changed_then: list[Difference | str] = field(default_factory=list)  # The software that changed at `began`.
+
+    @property
+    def figures(self) -> "list[Row]":
+        """The verdicts on what was judged besides the step."""
+        return [own for own in (self.link, self.relative, self.collectives, *self.parts) if own]
 
     @property
     def shown(self) -> "Row":
         """The row whose values the verdict is about."""
-        return next(
-            (own for own in (self.link, self.relative, *self.parts) if own and own.name == self.judged_by), self
-        )
+        return next((own for own in self.figures if own.name == self.judged_by), self)
 
     def name_of(self, figure: "Row") -> str:
+        if figure is self.collectives:
+            return "collectives"
         return "calibrated all-reduce" if figure is self.link else figure.name
 
+    def within(self, figure: "Row") -> str:
+        """Returns the words that tell which of its figures a number belongs to, or "" for the step."""
+        return "" if figure is self else f" in its {self.name_of(figure)}"
+
+    def with_remark(self, remark: str) -> "Row":
+        return replace(self, advice="; ".join(filter(None, [remark, self.advice])))
+
     def judged_as(self, figure: "Row") -> "Row":
-        """Returns this row with the verdict of its link, its relative step or one of its parts."""
+        """Returns this row with the verdict of one of its other figures."""
         what = self.name_of(figure)
         steps = f"{value_text(self.base, self.unit)} -> {value_text(self.new, self.unit)}"
         fitted = ", as each run fitted its own job" * self.refitted
@@ -88,6 +103,8 @@ class Row:
             due=figure.due,
             low_power=figure.low_power,
             confounded=figure.confounded,
+            unconfirmed=figure.unconfirmed,
+            changed_then=figure.changed_then,
             why_not_comparable="",
         )
 
@@ -103,6 +120,13 @@ class Row:
 
     def looks_slower(self, by: float) -> bool:
         return self.verdict in ("unclear", "not comparable") and self.shown.apparent_slowdown >= by - 1e-12
+
+    def is_suspect(self, threshold: float) -> bool:
+        """Whether it is `unclear` with a notable loss that is large, or that its interval tells from no change."""
+        if self.verdict != "unclear" or self.slowdown < max(_NOTABLE, math.log1p(threshold)):
+            return False
+        excludes_no_change = bool(self.low and self.high and not self.low <= 1 <= self.high)
+        return excludes_no_change or self.slowdown >= _TOO_WIDE
 
     def is_judged(self, too_wide: float) -> bool:
         if any(
@@ -135,6 +159,7 @@ class Comparison:
     notes: list[Note] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)  # Lines below the first that do not bear on the exit code.
     sides: dict[str, Side] = field(default_factory=dict)  # By "base" and "new".
+    worst: str = ""  # A history that fails has this sentence on its worst case.
 
     def __post_init__(self) -> None:
         self.rows = self.rows + [
@@ -172,8 +197,11 @@ class Comparison:
             )
         if refitted := [row.name for row in self.rows if row.refitted and row.verdict == "not comparable"]:
             doubts.append(f"Fitted to the ratio anew, which may hide a slower network: {listed(refitted, 1)}.")
-        if confounded := [row.name for row in self.rows if row.confounded]:
-            doubts.append(f"Another batch may hide slower compute: {listed(confounded, 1)}.")
+        confounded = [row for row in self.rows if row.confounded]
+        if by_batch := [row.name for row in confounded if row.shown is not row.relative]:
+            doubts.append(f"Another batch may hide slower compute: {listed(by_batch, 1)}.")
+        if by_link := [row.name for row in confounded if row.shown is row.relative]:
+            doubts.append(f"The waits on a faster link may hide a slower strategy: {listed(by_link, 1)}.")
         due = [row for row in self.rows if row.due]
         unjudged = sum(not row.is_judged(max(_TOO_WIDE, accepted)) for row in due)
         if 2 * unjudged > len(due) and self.decided:
@@ -213,9 +241,31 @@ class Comparison:
         return list(
             filter(
                 None,
-                [f"{first}: {counts or 'no case'}.", str(self.trust["text"]), blind, counted(self.notes), *self.doubts],
+                [
+                    f"{first}: {counts or 'no case'}.",
+                    self.worst,
+                    self.suspicion,
+                    str(self.trust["text"]),
+                    blind,
+                    counted(self.notes),
+                    *self.doubts,
+                ],
             )
         )
+
+    @property
+    def suspicion(self) -> str:
+        """A sentence on the largest loss that a passing comparison could not confirm, or ""."""
+        suspects = [
+            (row, own) for row in self.rows for own in (row.shown, *row.figures) if own.is_suspect(self.threshold or 0)
+        ]
+        if not suspects or self.exit_code:
+            return ""
+        row, own = max(suspects, key=lambda pair: pair[1].slowdown)
+        sentence = f"Not yet certain: {row.name} looks {100 * math.expm1(own.slowdown):.0f} % slower{row.within(own)}"
+        if others := len({other.name for other, _ in suspects}) - 1:
+            sentence += f", and {others} more {'case looks' if others == 1 else 'cases look'} slower too"
+        return f"{sentence}."
 
     @property
     def trust(self) -> dict[str, object]:

@@ -29,12 +29,17 @@ JOBS = {
     "fitted batch": (True, True, False),
     "fitted batch, slowed link": (True, True, True),
 }
-PARTS = ("link", "compute", "compressor", "plan")
+PARTS = ("link", "compute", "compressor", "plan", "stalls", "overlap")
+STEPS = 20
 
 
 @dataclass(frozen=True)
 class Site:
-    """The four parts are factors of their usual times. That of the plan applies to the step of the last strategy."""
+    """The parts are factors of their usual times. That of the plan applies to the step of the last strategy.
+
+    That of the stalls applies to the mean step, of which every fifth is longer. That of the overlap applies to every
+    step, whose compute a collective slows down.
+    """
 
     job: str
     repeats: bool = False
@@ -42,6 +47,8 @@ class Site:
     compute: float = 1
     compressor: float = 1
     plan: float = 1
+    stalls: float = 1
+    overlap: float = 1
     strategies: tuple[str, ...] = ("ddp", "mine")
     noise: float = 0.01  # That of steps and real layers. What a run times only a few times has twice as much.
 
@@ -63,6 +70,13 @@ def fitted(job, link_ns, compute):
         return min(range(1, 400), key=lambda batch: abs(backward_ns(compute, batch) - link_ns)), None, 0
     batch = next(2**power for power in range(12) if backward_ns(compute, 2**power) >= MIN_BACKWARD_NS)
     return batch, None, backward_ns(compute, batch) - link_ns
+
+
+def samples(site, step, dice):
+    """The steps of one run vary by as much as the runs do."""
+    step *= dice.gauss(1, site.noise)
+    stalled = 1 + 5 * (site.stalls - 1)
+    return [step * dice.gauss(1, site.noise) * (1 if at % 5 else stalled) for at in range(STEPS)]
 
 
 def document(site, dice):
@@ -90,6 +104,10 @@ def document(site, dice):
     }
     best = 1.5 * backward + 0.6 * (link_cost + waits) + kernel_cost
     step = 1.5 * backward + 0.6 * (link_ns + waits) + kernels_ns
+    # Overlap usually costs 5 % of a step. A repetition has the calibration of its reference.
+    step *= 1.05 * site.overlap
+    slowdown = best * ((1.05 if site.repeats else 1.05 * site.overlap * dice.gauss(1, site.noise)) - 1)
+    best += slowdown
     plans = dict.fromkeys(site.strategies, 1) | {site.strategies[-1]: site.plan}
     cases = [
         {
@@ -102,7 +120,8 @@ def document(site, dice):
             "plan": {"groups": [int(10 * factor)], "collective": "all_reduce"},
             "optimal_ns": best,
             "predicted_ns": best * factor,
-            "samples_ns": [step * factor * dice.gauss(1, site.noise)],
+            "predicted_parts": {"busy_ns": link_cost + waits, "exposed_ns": 0, "slowdown_ns": slowdown * factor},
+            "samples_ns": samples(site, step * factor, dice),
             "collectives_ns": roughly(link_ns) + waits,
             "slowed_by_ns": waits,
             "breakdown": {"labels_ns": {"pack": roughly(kernels_ns)}},
@@ -122,17 +141,25 @@ def document(site, dice):
     }
 
 
-def compared(old, new, dice):
-    """Compares five runs of each site."""
-    sides = ([case for _ in range(5) for case in from_document(document(site, dice))] for site in (old, new))
+def compared_results(old, new):
+    sides = ([case for result in side for case in from_document(result)] for side in (old, new))
     return Comparison("", "", compare(*sides, THRESHOLD, []), THRESHOLD)
 
 
-def history_of(sites, dice, baseline=7):
+def compared(old, new, dice):
+    """Compares five runs of each site."""
+    return compared_results(*([document(site, dice) for _ in range(5)] for site in (old, new)))
+
+
+def history_of_results(results, baseline=7):
     history = History([], [], [Baseline(f"n{baseline}", "")])
-    for number, site in enumerate(sites):
-        ingest.add(history, f"n{number}", from_document(document(site, dice)), [])
+    for number, result in enumerate(results):
+        ingest.add(history, f"n{number}", from_document(result), [])
     return history
+
+
+def history_of(sites, dice, baseline=7):
+    return history_of_results([document(site, dice) for site in sites], baseline)
 
 
 def checked(history):
@@ -142,9 +169,10 @@ def checked(history):
 def print_rates(trials):
     print("Each cell counts the exit codes 0/1/3: of compare, and of a history on the first and the third night.")
     dice = random.Random(1)
-    for job, repeats, part in product(JOBS, (False, True), (None, *PARTS)):
+    losses = [(None, 1), *((part, 1.3) for part in PARTS), ("overlap", 1.09)]
+    for job, repeats, (part, factor) in product(JOBS, (False, True), losses):
         old = Site(job, repeats)
-        new = replace(old, **{part: 1.3}) if part else old
+        new = replace(old, **{part: factor}) if part else old
         tries = range(trials if part else 4 * trials)
         cells = [Counter(compared(old, new, dice).exit_code for _ in tries)]
         cells += [
@@ -152,7 +180,7 @@ def print_rates(trials):
             for nights in (1, 3)
         ]
         print(
-            f"{job:27} {'repeated' if repeats else 'fresh':9} {part or 'no loss':11}",
+            f"{job:27} {'repeated' if repeats else 'fresh':9} {part or 'no loss':11}{factor:<5}",
             *(f"{cell[0]}/{cell[1]}/{cell[3]}".ljust(10) for cell in cells),
         )
 

@@ -64,11 +64,11 @@ def test_nothing_else_about_them_changes_a_comparison(mergewise, new, verdict):
     assert (done.cases[STEP]["collectives"] or {}).get("verdict") == verdict
 
 
-def test_undecided_collectives_are_mentioned_and_pass(mergewise):
+def test_undecided_collectives_are_shown_and_do_not_pass(mergewise):
     side("base", lambda noise: run_result("", noise=noise, collectives=noise**30), launches=3)
     side("new", lambda noise: run_result("", noise=noise, collectives=3 * noise**30), launches=3)
     done = mergewise("compare base new")
-    assert done.code == 0 and "look 3.00 times as slow" in done.out and "own durations: 1 unclear." in done.out
+    assert done.code == 3 and "looks 3.0 times as slow" in done.out and "own durations: 1 unclear." in done.out
 
 
 def test_half_the_bandwidth_fails_from_the_first_night_until_it_is_accepted(mergewise, nights):
@@ -85,10 +85,10 @@ def test_half_the_bandwidth_fails_from_the_first_night_until_it_is_accepted(merg
 
 
 def test_spikes_in_a_young_history_do_not_hide_a_lasting_loss(mergewise, nights):
-    assert [nights(1, collectives=factor).code for factor in (1, 3.8, 1.2, 1.3, 1, 1.4, 2.2, 1.2)][-1] == 0
-    assert [nights(1, collectives=4).code for _ in range(4)] == [0, 0, 1, 1]
+    assert [nights(1, collectives=factor).code for factor in (1, 3.8, 1.2, 1.3, 1, 1.4, 2.2, 1.2)][-1] == 3
+    assert [nights(1, collectives=4).code for _ in range(4)] == [3, 3, 1, 1]
     mergewise("history baseline n9")
-    assert mergewise(CHECK).code == 0
+    assert mergewise(CHECK).code == 3
 
 
 def test_another_plan_or_a_night_without_them_is_not_missing(nights):

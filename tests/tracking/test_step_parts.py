@@ -57,6 +57,43 @@ def test_a_batch_that_follows_a_faster_link_is_unclear_until_the_user_accepts_it
     assert len(accepted) == 2 and checked(history).exit_code == 0
 
 
+@pytest.mark.parametrize("link", [0.97, 1, 1.03], ids=["smaller batch", "same batch", "larger batch"])
+def test_an_overlap_that_costs_9_percent_more_fails_whatever_batch_the_fit_chose(link):
+    old = Site("fitted batch", noise=0.005)
+    assert [outcome.exit_code for outcome in both(old, replace(old, link=link))] == [0, 0]
+    for outcome in both(old, replace(old, link=link, overlap=1.09)):
+        assert (outcome.exit_code, outcome.counts) == (1, {"slower": 2})
+
+
+def test_entries_without_the_cost_of_overlap_still_show_a_costlier_one():
+    old = Site("fitted batch", noise=0.005)
+    history = history_of([old] * 10 + [replace(old, link=0.97, overlap=1.09)] * 3, random.Random(1))
+    for addition in history.additions:
+        addition.details = {index: structs.replace(own, overlap_cost=0) for index, own in addition.details.items()}
+    assert [row.judged_by for row in checked(history).rows if row.fails] == ["predicted step against its compute"]
+
+
+@pytest.mark.parametrize(("plan", "code"), [(1.3, 0), (3.5, 1)])
+def test_on_a_faster_network_a_loss_against_ddp_fails_only_if_the_step_got_longer(plan, code):
+    """A strategy with many buckets pays the same latencies in a job that is a third as long."""
+    old, new = Site("scaled layers"), Site("scaled layers", link=0.33, plan=plan)
+    first_night = checked(history_of([old] * 10 + [new], random.Random(1)))
+    for outcome in (*both(old, new), first_night):
+        mine = next(row for row in outcome.rows if row.name.startswith("mine"))
+        assert (outcome.exit_code, mine.verdict) == (code, "slower" if code else "faster")
+        assert code or "its step against ddp grew" in mine.advice
+
+
+def test_a_longer_step_on_a_faster_link_that_is_slowed_is_unclear_until_the_user_accepts_it():
+    old, new = Site("scaled layers, slowed link"), Site("scaled layers, slowed link", link=0.4, plan=1.12)
+    for outcome in both(old, new):
+        assert outcome.exit_code == 3 and "may hide a slower strategy: mine on net" in outcome.headline
+    history = history_of([old] * 10 + [new] * 6, random.Random(1))
+    with baselines.accepting(history, THRESHOLD) as accepted:
+        baselines.move(history, "n15", [])
+    assert accepted and checked(history).exit_code == 0
+
+
 def test_a_batch_that_the_baseline_had_on_some_nights_is_no_loss():
     larger, smaller = (Site("fitted batch, slowed link", compute=factor, noise=0.001) for factor in (7.65, 7.74))
     history = history_of([larger, smaller, *[larger] * 10, *[smaller] * 6], random.Random(1))
@@ -72,7 +109,8 @@ def test_a_batch_that_the_baseline_had_on_some_nights_is_no_loss():
     ],
 )
 def test_a_loss_on_the_night_of_an_upgrade_fails(job, loss, lacking):
-    history = history_of([Site(job)] * 10 + [Site(job, **{loss: 1.3})] * 9, random.Random(1))
+    old = Site(job, noise=0.005)
+    history = history_of([old] * 10 + [replace(old, **{loss: 1.3})] * 9, random.Random(1))
     for addition in history.additions[:10]:
         addition.details = {index: structs.replace(own, **lacking) for index, own in addition.details.items()}
     assert checked(history).exit_code == 1
@@ -110,7 +148,7 @@ def test_the_table_and_the_page_show_the_part_and_json_keeps_the_steps(mergewise
     assert "78.00 ms 101.4 ms +30.0 %" in table and "shows its compute before scaling" in table
     assert "+30.0 % in its compute before scaling" in Path("page.html").read_text()
     for case in mergewise("compare base new --format json").cases.values():
-        assert [case["base"], case["new"]] == pytest.approx([845e6] * 2, rel=0.02)
+        assert [case["base"], case["new"]] == pytest.approx([887e6] * 2, rel=0.02)
 
 
 def test_a_row_that_is_the_same_as_ddp_does_not_show_the_loss_of_ddp():

@@ -7,7 +7,7 @@ series holds the logarithms of a case's values, with the sign chosen so that lar
 Machines have spikes, which are slow entries that go away by themselves. So one slow entry fails the check only if it is
 slower than the recent spikes, both of its own case and of the others. Two to four slow entries in a row could be spikes
 too, so they are compared with as many of the largest recent spikes of their case. If those were about as slow, the
-check waits for the next entry.
+check waits for the next entry. Spikes of one size that keep coming back are a loss.
 """
 
 import math
@@ -29,6 +29,9 @@ _MIN_TESTS = 20  # _ALPHA is divided by at least this: with few cases, being str
 _SPIKE_MEMORY = 30  # For this many entries, a spike in one series excuses one in any other.
 _MIN_BURST = 0.1  # Smaller spikes count only as noise.
 _RECENT = 5  # A lost gain is reported for this many entries, even if the case is no slower than its baseline.
+# A loss recurs if the case got slow this often, with at most _MAX_GAP fast entries between two slow ones.
+_MIN_RECURRENCES, _MAX_GAP = 3, 2
+_RECURRING_SPREADS = 6  # Its slow entries must lie this many standard deviations above the fast ones.
 
 
 @dataclass(frozen=True)
@@ -50,11 +53,13 @@ class Trend:
     finding: Finding
     reference: float  # The level that the newest one is compared with.
     boundaries: list[int] = field(default_factory=list)  # The steps that reach the threshold.
-    kind: str = ""  # "step", "drift", "relapse" (a gain was lost) or "unconfirmed" (the newest entry alone).
+    # "step", "drift", "relapse" (a gain was lost), "recurring" (it comes and goes) or "unconfirmed" (the newest entry).
+    kind: str = ""
     began: int | None = None
     reference_end: int = 0  # The values of the reference level end before this index.
     newest_begin: int = 0  # The values of the newest level begin at this index.
     margin: float = 0  # Half the width of the 95 % interval of a single entry.
+    spared: list[int] = field(default_factory=list)  # The fast entries since a recurring loss began.
 
 
 @dataclass(frozen=True)
@@ -257,6 +262,42 @@ def _with_gross_loss(trend: Trend, series: Array, baseline: int, scale: _Scale, 
     return Trend(finding, reference, [began], "step", began, began, began, trend.margin)
 
 
+def _with_recurring_loss(trend: Trend, series: Array, baseline: int, threshold: float) -> Trend:
+    """A case that is slow on every second night has no levels, and its slow entries would pass for its noise."""
+    end = max(baseline + 1, MIN_ENTRIES)
+    latest = series[end:][-_MIN_RECURRENCES * (_MAX_GAP + 1) :]
+    if trend.finding.verdict == "slower" or len(latest) < 2 * _MIN_RECURRENCES - 1:
+        return trend
+    usual = np.sort(series[end - MIN_ENTRIES : end])
+    # A baseline accepts the loss if it is a slow entry itself, or follows two.
+    accepted, level = max(usual[-2], series[baseline]), np.sort(latest)[-_MIN_RECURRENCES]
+    if level - accepted < math.log1p(threshold):
+        return trend
+    is_slow = series > (accepted + level) / 2
+    slow = end + np.flatnonzero(is_slow[end:])
+    pauses = np.flatnonzero(np.diff(slow, append=len(series)) > _MAX_GAP + 1)
+    slow = slow[pauses.max(initial=-1) + 1 :]
+    if not len(slow):
+        return trend
+    began = int(slow[0])
+    earlier = slice(max(0, began - noise.RECENT), began)
+    # On a machine that had such spikes before, three can follow each other by chance.
+    needed = _MIN_RECURRENCES + min(_MIN_RECURRENCES, np.count_nonzero(is_slow[earlier]))
+    if 1 + np.count_nonzero(np.diff(slow) > 1) < needed:
+        return trend
+    fast = began + np.flatnonzero(~is_slow[began:])
+    reference = float(np.median(usual))
+    change = float(np.median(series[slow])) - reference
+    calm = np.concatenate((series[earlier][~is_slow[earlier]], series[fast]))
+    # On a machine that only got noisier, the fast entries scatter too.
+    spread = math.sqrt(max(noise.variance_of(calm)[0], float(np.mean((series[fast] - reference) ** 2))))
+    if level - reference < _RECURRING_SPREADS * spread:
+        return trend
+    margin = inference.margin_of(series[slow].tolist()) or 0
+    finding = Finding("slower", change, change - margin, change + margin, math.log1p(threshold))
+    return Trend(finding, reference, [began], "recurring", began, began, began, 2 * spread, fast.tolist())
+
+
 def _has_quorum(values: list[Array], spreads: Array, care: Care) -> bool:
     """Whether enough series rose in their newest entry. A slower link slows several cases, but a spike only one."""
     if not care.quorum:
@@ -289,5 +330,7 @@ def trends(all_series: list[tuple[Array, int]], threshold: float, care: Care = U
         alone = max(criticals[at], 1.5 * ever), max(criticals[at], 1.5 * spike, least_alone / present[at])
         scale = _Scale(threshold, care.least_doubt, float(present[at]), quantiles[at], criticals[at], alone)
         trend = _Levels(series, spreads[at], baseline, scale).trend()
-        found.append(_with_gross_loss(trend, series, baseline, scale, care.gross) if care.gross < math.inf else trend)
+        if care.gross < math.inf:
+            trend = _with_gross_loss(trend, series, baseline, scale, care.gross)
+        found.append(_with_recurring_loss(trend, series, baseline, threshold))
     return found

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from mergewise_track import causes, collectives, fitted_jobs, release_changes, step_parts
+from mergewise_track import causes, collectives, fitted_jobs, inference, release_changes, step_parts
 from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS
@@ -26,6 +26,7 @@ _CAUSES = {
     "step": "a step at {}",
     "drift": "a slow drift that began near {}",
     "relapse": "a gain was lost again at {}",
+    "recurring": "slow in some entries and fast in others since {}",
 }
 _NOISY = "too noisy, or too near the threshold: more entries may settle it"
 _FAR_FROM_ZERO_NS = 5e6  # Earlier releases stored hyperfine's times of 0 as a problem, and those may be this long.
@@ -144,6 +145,7 @@ class _Check:
                 new,
                 new / base,
                 began=self.labels[node.entries[0]],
+                changed_then=[str(node)],
                 changed=row.changed,
                 cause=causes.cause_of(fast, slow, new - base, SoftwareChanges([str(node)])),
             )
@@ -249,9 +251,11 @@ class _Check:
                 end = min((at for at in trend.boundaries if at > trend.began), default=len(line.entries))
                 changed = line.software_between(range(begin, trend.began), range(trend.began, end)).changed
                 row.advice += printable(f" ({'; '.join(map(str, changed))})") * bool(changed)
+                row.changed_then = changed
             row.advice += ": fix it, or accept it by moving the baseline" if row.fails else f": {GAIN_ADVICE}"
         elif row.verdict == "unclear":
-            row.advice = "only the newest entry deviates: the next one will decide" if trend.kind else _NOISY
+            row.unconfirmed = trend.kind == "unconfirmed"
+            row.advice = "only the newest entry deviates: the next one will decide" if row.unconfirmed else _NOISY
         return row
 
     def tested(
@@ -274,7 +278,9 @@ class _Check:
                 line.drift = own.entries[trend.began]
             line.boundaries = [own.entries[boundary] for boundary in boundaries]
             line.margin = trend.margin
-            rows.append(self.with_bad_nodes(line, self.judged(own, trend), trend))
+            line.spared = [own.entries[at] for at in trend.spared]
+            judged = self.judged(own.without(line.spared) if line.spared else own, trend)
+            rows.append(self.with_bad_nodes(line, judged, trend))
         return rows
 
     def _is_refitted(self, line: Line, step: Row) -> bool:
@@ -287,10 +293,16 @@ class _Check:
         return step.refitted or (step.verdict != "not comparable" and has_enough and is_short)
 
     def _tested_apart(
-        self, lines: dict[int, Line | None], threshold: float, care: changepoints.Care = changepoints.USUAL_CARE
+        self,
+        cases: list[Line],
+        lines: dict[int, Line | None],
+        threshold: float,
+        care: changepoints.Care = changepoints.USUAL_CARE,
     ) -> dict[int, Row]:
-        """Tests another figure of some cases. The split of a loss into its causes describes only a step."""
+        """Tests another figure of some cases, by their index. The split of a loss into causes describes only a step."""
         known = {index: line for index, line in lines.items() if line}
+        for index, line in known.items():
+            cases[index].figures[line.name] = line
         rows = self.tested(list(known.values()), threshold, care)
         return {index: replace(row, cause=None) for index, row in zip(known, rows, strict=True)}
 
@@ -307,10 +319,14 @@ class _Check:
         usual = fits.window(0, fits.at(last) + 1)
         # The row may show a level in which the newest entry does not stand out.
         judged = fitted_jobs.with_worse_plan(replace(row, new=line.values[-1]), usual, newest, threshold)
-        return judged if judged.fails else row
+        if not judged.fails:
+            return row
+        line.figures.setdefault(relative.name, relative)
+        changed = software_changes([line.software[line.entries[-2]]], [line.software[self.newest]], in_order=True)
+        return replace(judged, began=self.labels[self.newest], changed_then=changed.changed)
 
     def _with_parts(self, lines: list[Line], rows: list[Row], threshold: float) -> list[Row]:
-        """Judges the compute, the compressor and the plan of each case."""
+        """Judges the parts of each case's step."""
         tests: dict[step_parts.Test, dict[int, step_parts.Part]] = {}
         fits = [line.since_changed_work(by_fits=False)[0] for line in lines]
         baselines = list(map(self.baseline_of, lines))
@@ -318,14 +334,15 @@ class _Check:
         news = [[line.details.get(line.entries[-1], NO_DETAILS)] for line in lines]
         for index, row in enumerate(rows):
             if row.refitted or row.verdict != "not comparable":
-                for part in step_parts.parts_of(olds[index], news[index], row.refitted):
+                latest = fits[index].window(0, len(fits[index].entries))[-inference.MIN_RUNS :]
+                for part in step_parts.parts_of(olds[index], news[index], row.refitted, latest):
                     tests.setdefault(part.test, {})[index] = part
         found: list[list[Row]] = [[] for _ in rows]
         for test, parts in tests.items():
             values = {index: fits[index].of_part(baselines[index], part) for index, part in parts.items()}
             care = COLLECTIVES_CARE if test.is_beside_step else changepoints.USUAL_CARE
-            for index, own in self._tested_apart(values, max(threshold, test.least_threshold), care).items():
-                if checked := parts[index].checked(own, olds[index], news[index]):
+            for index, own in self._tested_apart(lines, values, max(threshold, test.least_threshold), care).items():
+                if checked := parts[index].checked(own, rows[index], olds[index], news[index]):
                     found[index].append(checked)
         return [step_parts.judged(row, own, threshold) for row, own in zip(rows, found, strict=True)]
 
@@ -343,23 +360,25 @@ class _Check:
                 sent[index] = fits.of_collectives(baseline, collectives.without_waits)
             if step.verdict != "not comparable" and not sent[index]:
                 sent[index] = line.since_changed_work()[0].of_collectives(baseline, collectives.as_timed)
-        of_steps = self._tested_apart(relative, threshold)
-        of_links = self._tested_apart(links, fitted_jobs.threshold_for(threshold))
-        of_sent = self._tested_apart(sent, collectives.threshold_for(threshold), COLLECTIVES_CARE)
+        lines = [line for line, _ in steps]
+        of_steps = self._tested_apart(lines, relative, threshold)
+        of_links = self._tested_apart(lines, links, fitted_jobs.threshold_for(threshold))
+        of_sent = self._tested_apart(lines, sent, collectives.threshold_for(threshold), COLLECTIVES_CARE)
         rows = [step for _, step in steps]
         for index in links:
-            line = steps[index][0]
+            line = lines[index]
             at = line.at(self.baseline_of(line))
             rows[index] = fitted_jobs.judged(
                 replace(rows[index], base=line.values[at], new=line.values[-1], refitted=True),
                 of_steps.get(index),
                 of_links.get(index),
                 of_sent.get(index),
-                len({line.details[line.entries[own]].ratio_batch for own in (at, -1)}) == 1,
+                [line.details[line.entries[own]] for own in (at, -1)],
             )
-        rows = [self._with_worse_plan(line, row, threshold) for (line, _), row in zip(steps, rows, strict=True)]
-        rows = self._with_parts([line for line, _ in steps], rows, threshold)
+        rows = [self._with_worse_plan(line, row, threshold) for line, row in zip(lines, rows, strict=True)]
+        rows = self._with_parts(lines, rows, threshold)
         slower = {index: row for index, own in of_sent.items() for row in collectives.attach(rows[index], own)}
+        rows = [step_parts.with_noisy_part(row, threshold) for row in rows]
         return [*rows, *slower.values()], [own for index in slower if (own := sent[index])]
 
 

@@ -4,6 +4,7 @@
 import math
 from bisect import bisect_right
 from collections import Counter
+from collections.abc import Container
 from dataclasses import dataclass, field, replace
 from statistics import median
 
@@ -40,6 +41,8 @@ class Line:
     repeated: set[int] = field(default_factory=set)  # The entries that only repeat a run which is counted already.
     own_baseline: int | None = None  # The entry that replaces the baseline of its case.
     step: Series | None = None  # A line of collectives belongs to this series of steps.
+    figures: "dict[str, Line]" = field(default_factory=dict)  # What was judged besides the step, by the row's name.
+    spared: list[int] = field(default_factory=list)  # The fast entries since a recurring loss began.
 
     def software_between(self, old: range, new: range) -> SoftwareChanges:
         """Compares the software of two levels, which are given by the indices of their values."""
@@ -66,7 +69,10 @@ class Line:
         slow = {entry for node in self.bad_nodes for entry in node.entries}
         if not slow or self.entries[-1] in slow or len(self.entries) - len(slow) < changepoints.MIN_ENTRIES:
             return self
-        kept = {entry: value for entry, value in zip(self.entries, self.values, strict=True) if entry not in slow}
+        return self.without(slow)
+
+    def without(self, entries: Container[int]) -> "Line":
+        kept = {entry: value for entry, value in zip(self.entries, self.values, strict=True) if entry not in entries}
         return replace(self, entries=list(kept), values=list(kept.values()))
 
     def since_changed_work(self, by_fits: bool = True) -> tuple["Line", release_changes.Change | None]:

@@ -8,13 +8,15 @@ from pathlib import Path
 
 from mergewise_report.lists import listed
 
+from mergewise_track import texts
 from mergewise_track.cases import direction, printable
+from mergewise_track.differences import Difference
 from mergewise_track.excluded_runs import FAR_SLOWER, NO_RESULT, Note
 from mergewise_track.history import check, known_runs
 from mergewise_track.history.changepoints import MIN_ENTRIES
 from mergewise_track.history.lines import Line
 from mergewise_track.history.records import Addition, History
-from mergewise_track.verdicts import Comparison
+from mergewise_track.verdicts import Comparison, Row
 
 
 def no_baseline(file: Path, history: History) -> str:
@@ -68,6 +70,19 @@ def _bad_nodes(lines: list[Line]) -> list[str]:
     return list({node.names: printable(f"Slow host: {node}, in {name}.") for node, name in found}.values())
 
 
+def _worst(history: History, row: Row) -> str:
+    """Returns the headline's sentence on a case that fails: its change, since when, and what else changed then."""
+    change = texts.change(row.ratio) + row.within(row.shown) if row.ratio else row.verdict
+    sentence = f"Worst: {row.name}, {change}"
+    if row.began:
+        date = next(date for label, date, _ in history.dated if label == row.began)
+        sentence += f", since {row.began} ({date[:10]})"
+    sentence += "."
+    if changed := [own.short if isinstance(own, Difference) else own for own in row.changed_then]:
+        sentence += f" Changed then: {listed(changed, 3)}."
+    return printable(sentence)
+
+
 def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison, list[Line]]:
     labels = history.labels
     rows, lines = check.check(history, threshold)
@@ -86,4 +101,8 @@ def outcome(history: History, file: Path, threshold: float) -> tuple[Comparison,
     remarks = [remark] * bool(remark) + _bad_nodes(lines)
     if own := [f"{name} at {label}" for name, label in history.case_anchors.items()]:
         remarks.append(printable(f"Cases with their own baseline: {listed(own)}."))
-    return Comparison(base, labels[-1], rows, threshold, obstacle, _notes(history.entries[labels[-1]]), remarks), lines
+    notes = _notes(history.entries[labels[-1]])
+    comparison = Comparison(base, labels[-1], rows, threshold, obstacle, notes, remarks)
+    if comparison.exit_code == 1:
+        comparison.worst = _worst(history, comparison.rows[0])
+    return comparison, lines

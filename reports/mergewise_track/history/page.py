@@ -51,13 +51,17 @@ class Chart:
     ticks: list[tuple[int, str]]
     values: str  # The text of each entry for page.js, separated by "|".
     machine: str
+    figure: str  # What it draws in place of the case's step, or "".
     baseline: int | None
     changes: list[Change]
     latest: str  # A table of the newest values, with their dates and labels.
 
 
-def _changes(line: Line) -> list[Change]:
+def _changes(line: Line, is_step: bool) -> list[Change]:
+    """Only a step has the details that explain its change. Any other figure has the software."""
     found = []
+    size_prefix = "in some entries " if line.spared else ""
+    line = line.without(set(line.spared))
     places = [0, *map(line.entries.index, line.boundaries), len(line.entries)]
     for (begin, at), (_, end) in pairwise(pairwise(places)):
         if not begin < at < end:
@@ -66,14 +70,15 @@ def _changes(line: Line) -> list[Change]:
         begin, end = max(begin, at - _NEARBY), min(end, at + _NEARBY)
         old, new = median(line.values[begin:at]), median(line.values[at:end])
         cause = causes.cause_of(line.window(begin, at), line.window(at, end), new - old, software)
+        sentences = cause.sentences if is_step or line.step else cause.changes
         slower = direction(line.series.unit) * (new - old) > 0
         size = (
-            f"{'slower' if slower else 'faster'}, {value_text(old, line.series.unit)} -> "
+            f"{size_prefix}{'slower' if slower else 'faster'}, {value_text(old, line.series.unit)} -> "
             f"{value_text(new, line.series.unit)} ({100 * (new / old - 1):+.1f} %)"
         )
         # The changes of a drift are spread over many entries, so only its beginning is known.
         found.append(
-            Change(line.entries[at], size, cause.sentences)
+            Change(line.entries[at], size, sentences)
             if line.entries[at] != line.drift
             else Change(line.entries[at], "a slow drift began near here", [])
         )
@@ -81,13 +86,13 @@ def _changes(line: Line) -> list[Change]:
 
 
 def _value_texts(line: Line, count: int) -> str:
-    name, size = unit_for(median(line.values), line.series.unit)
+    name, size = unit_for(median(line.values), line.series.unit) if line.series.unit else ("", 1)
     found = [""] * count
     for entry, problem in line.problems.items():
         found[entry] = problem.text[:120]
     for entry, value in zip(line.entries, line.values, strict=True):
         details = line.details.get(entry, NO_DETAILS)
-        found[entry] = f"{value / size:.4g} {name}"
+        found[entry] = f"{value / size:.4g} {name}".strip()
         if details.margin is not None:
             found[entry] += f" ±{100 * math.expm1(min(details.margin, 9)):.1f} %"
         if details.distrust:
@@ -110,7 +115,14 @@ def _paths(line: Line, scale: Scale, heights: list[int]) -> dict[str, str]:
     return {name: "".join(path) for name, path in parts.items() if path}
 
 
-def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baseline: int | None) -> Chart:
+def _chart(history: History, case: Row, steps: Line, threshold: float, entries: list[Entry]) -> Chart:
+    """Draws the figure that gave the case its verdict."""
+    line = steps.figures.get(case.judged_by, steps)
+    row = case if line is steps else case.shown
+    baseline = line.own_baseline
+    if baseline is None:
+        label = history.baseline_of(line.series.name)
+        baseline = next((place for place, entry in enumerate(entries) if entry.label == label), None)
     # If a case is not comparable, its base value comes from another machine.
     base = row.base if row.base and row.verdict != "not comparable" else line.values[0]
     factor = 1 + (row.threshold or threshold)
@@ -130,8 +142,9 @@ def _chart(row: Row, line: Line, threshold: float, entries: list[Entry], baselin
         scale.ticks(printable(line.series.unit)),
         _value_texts(line, len(entries)),
         machine_text(dict(line.series.machine)),
+        "" if line is steps else case.name_of(row),
         baseline,
-        _changes(line),
+        _changes(line, is_step=line is steps),
         terminal.unwrapped_table(latest),
     )
 
@@ -163,21 +176,10 @@ def build(history: History, lines: list[Line], repository: str, comparison: Comp
     ]
     software = software_of(history)
     entries = _entries(history, software, repository)
-    places = {entry.label: place for place, entry in enumerate(entries)}
     charts = [
         (
             row,
-            _chart(
-                row,
-                line,
-                comparison.threshold or 0,
-                entries,
-                places.get(history.baseline_of(line.series.name) or "")
-                if line.own_baseline is None
-                else line.own_baseline,
-            )
-            if (line := by_name.get(row.name))
-            else None,
+            _chart(history, row, line, comparison.threshold or 0, entries) if (line := by_name.get(row.name)) else None,
         )
         for row in rows
     ]

@@ -13,7 +13,7 @@ from mergewise_report.result_types import Case, Result
 from mergewise_report.stored_labels import Communicator, communicator_from
 from msgspec import Struct, structs
 
-from mergewise_track import fitted_jobs, problems
+from mergewise_track import fitted_jobs, problems, stalls
 from mergewise_track.cases import (
     USUAL_DTYPE,
     Fields,
@@ -240,6 +240,12 @@ def _compressing_ns(case: Case, config: Config) -> float | None:
     return case.breakdown.labels_ns.get("pack") if is_real and case.breakdown else None
 
 
+def _overlap_cost(case: Case) -> float:
+    if not case.predicted_parts or not case.predicted_ns:
+        return 0
+    return quotient(case.predicted_ns, case.predicted_ns - case.predicted_parts.slowdown_ns)
+
+
 def _details(
     case: Case, fields: Fields, result: Result, config: Config, profile: Profile | None, value: float | None
 ) -> Details:
@@ -269,6 +275,9 @@ def _details(
         unscaled_ns=quotient(passes_ns, workload.time_scale),
         against_optimal=quotient(case.predicted_ns, case.optimal_ns) if ratio_batch else 0,
         compressing=amounts({sent: _compressing_ns(case, config)}) if sent else {},
+        mean_step=stalls.mean_against_median(case.samples_ns),
+        stalling=stalls.mean_against_median(stalls.without_single_stall(case.samples_ns)),
+        overlap_cost=_overlap_cost(case) if ratio_batch else 0,
         waits=f"{link.latency_ns / 1e3:.6g} us + {link.ns_per_byte:.6g} ns/B" if link else "",
         link_ns=link_ns(profile, workload, profile.ranks or case.ranks or 1) if profile and is_fitted else 0,
         scaled=workload.time_scale is not None,

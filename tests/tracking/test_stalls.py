@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Steps that stall fail a comparison although the median stays, and a single stalled step does not."""
+
+import random
+
+import pytest
+from planted_losses import Site, checked, compared_results, document, history_of_results
+
+SITE = Site("fixed batch")
+
+
+def runs(count, seed, stalled=(), stall=1, speed=1):
+    """Each of the `stalled` steps waits for `stall` usual steps. `speed` shortens the steps, but not the waits."""
+    dice = random.Random(seed)
+    results = [document(SITE, dice) for _ in range(count)]
+    for case in (case for result in results for case in result["cases"]):
+        steps = enumerate(case["samples_ns"])
+        case["samples_ns"] = [step * (1 / speed + stall * (at in stalled)) for at, step in steps]
+    return results
+
+
+def test_the_row_shows_the_mean_step():
+    outcome = compared_results(runs(3, 1), runs(3, 2, stalled=(3, 13), stall=7))
+    assert outcome.exit_code == 1
+    for row in outcome.rows:
+        assert row.judged_by == "mean step against the median" and row.ratio == pytest.approx(1.7, rel=0.02)
+
+
+@pytest.mark.parametrize("count", [3, 5])
+def test_a_single_stalled_step_passes_however_long_it_is(count):
+    outcome = compared_results(runs(count, 1), runs(count - 1, 2) + runs(1, 3, stalled=(3,), stall=100))
+    assert outcome.headline == "No regression: 2 same."
+
+
+def test_one_stall_in_every_run_fails():
+    assert compared_results(runs(3, 1), runs(3, 2, stalled=(3,), stall=14)).exit_code == 1
+
+
+def test_a_history_takes_one_stall_a_night_for_a_loss_from_the_third_night():
+    nights = runs(10, 1) + runs(3, 2, stalled=(3,), stall=14)
+    assert [checked(history_of_results(nights[:count])).exit_code for count in (11, 12, 13)] == [0, 0, 1]
+
+
+def test_the_same_stalls_beside_faster_steps_are_no_loss():
+    outcome = compared_results(runs(5, 1, stalled=(3, 13), stall=2), runs(5, 2, stalled=(3, 13), stall=2, speed=3))
+    assert outcome.headline == "No regression: 2 faster."
