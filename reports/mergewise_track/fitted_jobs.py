@@ -75,8 +75,11 @@ def _looks_changed(link: Row) -> bool:
     return link.verdict == "faster" or link.looks_slower(math.log1p(link.threshold or 0))
 
 
-def _on_faster_link(step: Row, relative: Row, link: Row, is_slowed: bool) -> Row | None:
+def _on_faster_link(step: Row, is_slowed: bool) -> Row | None:
     """Returns the row of a case whose relative step grew, if the fit to a faster link may explain that."""
+    relative, link = step.relative, step.link
+    if not (relative and link and has_grown(relative)):
+        return None
     if follows_faster_link(step):
         advice = f"its {relative.name} grew, which a job that is fitted to a faster link may explain"
         withdrawn = replace(relative, verdict="not comparable", fails=False, advice=advice, began=None)
@@ -100,9 +103,8 @@ def judged(step: Row, relative: Row | None, link: Row | None, collectives: Row |
     """
     has_one_batch = len({run.ratio_batch for run in runs}) == 1
     step, network = replace(step, relative=relative, link=link), link or collectives
-    if link and relative and has_grown(relative):
-        if explained := _on_faster_link(step, relative, link, is_slowed=bool(runs[-1].waits)):
-            return explained
+    if explained := _on_faster_link(step, is_slowed=bool(runs[-1].waits)):
+        return explained
     if not (decisive := next((row for row in (link, relative) if row and row.fails), None)):
         if not network or (has_one_batch and step.apparent_slowdown - max(network.slowdown, 0) >= FAR_SLOWER):
             return step

@@ -282,7 +282,7 @@ def _with_recurring_loss(trend: Trend, series: Array, baseline: int, threshold: 
     began = int(slow[0])
     earlier = slice(max(0, began - noise.RECENT), began)
     # On a machine that had such spikes before, three can follow each other by chance.
-    needed = _MIN_RECURRENCES + min(_MIN_RECURRENCES, np.count_nonzero(is_slow[earlier]))
+    needed = _MIN_RECURRENCES + min(_MIN_RECURRENCES, int(is_slow[earlier].sum()))
     if 1 + np.count_nonzero(np.diff(slow) > 1) < needed:
         return trend
     fast = began + np.flatnonzero(~is_slow[began:])
