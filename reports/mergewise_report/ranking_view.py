@@ -84,7 +84,7 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
         is_new = row.case.strategy not in described and not result.verdict.has_several_jobs
         described.add(row.case.strategy)
         change, remark = _change(row, section, result) if based else (change_text(row.longer), "")
-        if result.verdict.clusters and row.change and row.change.ordering == "no_difference":
+        if result.verdict.clusters and row.change and row.change.verdict == "no_difference":
             remark = ""  # Only the ranking of the cluster says what ties.
         low, high = row.interval or (0, 0)
         return Line(
