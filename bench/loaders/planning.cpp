@@ -58,7 +58,12 @@ std::optional<Nanoseconds> Optima::of(const Options& complete) {
 PlannedCase evaluate_plan(MergePlan plan, Options complete, const TimeModel& model,
                           Optima& optima) {
   Timeline timeline = predict(model, plan);
-  const std::optional<Nanoseconds> optimal = optima.of(complete);
+  std::optional<Nanoseconds> optimal = optima.of(complete);
+  // The search for the optimum lets every collective queue. A plan can beat it narrowly if it gains
+  // by sending several buckets after the last layer, and is then the best that is known.
+  const bool may_beat_search =
+      model.bucket_queueing() > 0 && !is_before_forward(plan.groups.back());
+  if (optimal && may_beat_search) optimal = std::min(*optimal, timeline.iteration_ns);
   complete.erase("groups");  // The plan itself now holds the buckets of a plan file.
   return {std::move(plan), std::move(complete), std::move(timeline), optimal, optima.bound()};
 }

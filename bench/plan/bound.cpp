@@ -74,7 +74,8 @@ std::vector<Nanoseconds> forward_tails(const TimeModel& model) {
 // overlaps for free. Unpacking is on no chain, because it may fill the time in which compute waits.
 std::optional<Nanoseconds> iteration_bound(const TimeModel& model) {
   if (!model.has_transfer_cost()) return std::nullopt;
-  const TimeModel::ByteCosts least = model.least_byte_costs();
+  // A collective that starts while no layer runs does not queue.
+  const TimeModel::ByteCosts least = model.without_queueing().least_byte_costs();
   const std::vector<Nanoseconds> tails = forward_tails(model);
   const std::size_t count = model.tensor_count();
   const auto bytes = [&](std::size_t begin, std::size_t end) {

@@ -43,10 +43,9 @@ std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
   const bool measured = rounds_ ? is_table(rounds_) && std::ranges::any_of(costs_, is_table)
                                 : is_table(transfer_) || is_table(gather_);
   if (!measured && queueing_ == 0) return std::nullopt;
-  TimeModel fitted = *this;
   // The papers' line is that of the network. Queueing is about as long as a layer, so as a latency
   // it would make their rule merge nearly everything.
-  if (queueing_ > 0) fitted.add_queueing(-queueing_);
+  TimeModel fitted = without_queueing();
   if (!measured) return fitted;
   // `argument` turns a bucket's uncompressed bytes into those that the cost is a function of.
   const auto fit = [&](CostModel& cost, const auto& argument) {
@@ -66,8 +65,15 @@ std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
   return fitted;
 }
 
+TimeModel TimeModel::without_queueing() const {
+  TimeModel unqueued = *this;
+  if (queueing_ > 0) unqueued.add_queueing(-queueing_);
+  return unqueued;
+}
+
 TimeModel TimeModel::with_scaled_costs(double factor, Nanoseconds bucket_ns) const {
   TimeModel worse = *this;
+  worse.bucket_queueing_ *= factor;
   if (rounds_) worse.rounds_ = raised_cost(*rounds_, factor, bucket_ns);
   worse.transfer_ = raised_cost(transfer_, factor, bucket_ns / wire_.messages());
   worse.reduce_ = raised_cost(reduce_, factor, 0);
@@ -83,6 +89,7 @@ void TimeModel::add_bucket_latency() {
 
 void TimeModel::add_queueing(Nanoseconds time) {
   queueing_ += time;
+  bucket_queueing_ += time * collectives_per_bucket();
   for (std::optional<CostModel>& cost : costs_) {
     if (cost) cost = raised_cost(*cost, 1, time);
   }

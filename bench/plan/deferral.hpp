@@ -52,8 +52,8 @@ class DeferralModel {
   explicit DeferralModel(const TimeModel& model, Deferred kind = Deferred::kAllReduce,
                          double factor = 1, Nanoseconds bucket_ns = 0);
 
-  /// Returns predict_iteration() of plan_of(buckets), up to rounding. Its time is linear in the
-  /// number of buckets, and not in that of the tensors.
+  /// Returns predict_iteration() of plan_of(buckets), up to rounding and with queueing in every
+  /// collective. Its time is linear in the number of buckets, and not in that of the tensors.
   [[nodiscard]] Nanoseconds iteration(const Deferral& buckets) const;
 
   /// Returns a fast plan whose buckets end at some of these increasing tensor counts, the last of

@@ -6,6 +6,7 @@
 #include "bench/core/error.hpp"
 #include "bench/plan/backward_schedule.hpp"
 #include "bench/plan/messages.hpp"
+#include "bench/plan/queueing.hpp"
 
 #include <fmt/format.h>
 
@@ -36,6 +37,7 @@ class NextForward {
 
   Nanoseconds run() {
     if (plan_.sharded) return run_sharded();
+    if (model_.bucket_queueing() > 0) layers_.emplace(model_, plan_, awaited());
     backward();
     if (plan_.chunking) {
       arrived_ = send_chunks(model_, plan_, ready_, sink_);
@@ -217,7 +219,9 @@ class NextForward {
   /// Sends the bucket as soon as the communication stream is free, and returns its arrival time.
   Nanoseconds transfer(std::size_t index, Nanoseconds earliest) {
     const Nanoseconds start = std::max(sent_, earliest);
-    const Nanoseconds duration = transfer_time(index);
+    Nanoseconds duration = transfer_time(index);
+    if (layers_)
+      duration = layers_->transfer_time(start, duration, std::span(arrived_).first(index));
     sent_ = start + duration;
     occupy(index, start);
     sink_(Activity::kTransfer, index, start, sent_, duration);
@@ -251,6 +255,7 @@ class NextForward {
   const SpanSink& sink_;
   const std::optional<std::size_t> norm_;
   Contention contention_;
+  std::optional<RunningLayers> layers_;  // only if collectives queue behind them
   bool updates_ = true;  // this forward pass follows the iteration's last backward pass
   Nanoseconds backward_start_;
   Nanoseconds compute_end_;  // end of the compute stream so far

@@ -129,6 +129,8 @@ class TimeModel {
   /// line is fitted to the sizes that this model's buckets can have. The returned model has no
   /// queueing. Returns nothing if this model has neither such a table nor queueing.
   [[nodiscard]] std::optional<TimeModel> with_fitted_transfers() const;
+  /// Returns a model whose collectives never queue behind a layer.
+  [[nodiscard]] TimeModel without_queueing() const;
   /// Returns a model whose transfer() takes `factor` times as long. Each bucket also takes
   /// `bucket_ns` longer, both on the link and on the compute stream. Neither may be negative.
   [[nodiscard]] TimeModel with_scaled_costs(double factor, Nanoseconds bucket_ns) const;
@@ -139,6 +141,9 @@ class TimeModel {
   [[nodiscard]] Nanoseconds transfer(std::size_t begin, std::size_t end) const {
     return wire_.dense() ? transfer_(bytes(begin, end)) : compressed_transfer(begin, end);
   }
+  /// Returns the part of a nonempty bucket's transfer() in which its collectives queue behind a
+  /// running layer. A bucket that is sent while no layer runs saves that time.
+  [[nodiscard]] Nanoseconds bucket_queueing() const { return bucket_queueing_; }
   /// Returns transfer() for a bucket of one tensor with this many uncompressed bytes.
   [[nodiscard]] Nanoseconds transfer_of(Bytes dense) const;
   /// Returns the collectives whose costs transfer() adds up. There are none if the profile has the
@@ -277,6 +282,7 @@ class TimeModel {
   Nanoseconds loss_per_sharded_byte_ = 0;
   Nanoseconds bucket_latency_ = 0;
   Nanoseconds queueing_ = 0;  // The collectives' costs include it.
+  Nanoseconds bucket_queueing_ = 0;
   Nanoseconds optimizer_ = 0;
   std::vector<Nanoseconds> repeated_;
   Nanoseconds forward_ = 0;

@@ -7,6 +7,7 @@
 #include "bench/plan/backward_schedule.hpp"
 #include "bench/plan/fsdp_schedule.hpp"
 #include "bench/plan/next_forward.hpp"
+#include "bench/plan/queueing.hpp"
 #include "bench/plan/timeline_limits.hpp"
 #include "bench/plan/zero_schedule.hpp"
 
@@ -54,13 +55,16 @@ Nanoseconds walk(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
   BackwardSchedule schedule(model, backward_start);
   Nanoseconds sent = 0;
   Nanoseconds delayed = 0;
-  Nanoseconds unpacked = end_of_backward(model, plan, backward_start);
+  const Nanoseconds backward_end = end_of_backward(model, plan, backward_start);
+  Nanoseconds unpacked = backward_end;
   for (std::size_t index = 0; index < plan.groups.size(); ++index) {
     const Group& group = plan.groups[index];
     if (group.collective != model.collective()) reject_collective(model, plan, index);
     const Nanoseconds ready = schedule.add(group, index, sink) + delayed;
     const Nanoseconds start = std::max({sent, ready, earliest_start(group, backward_start)});
-    const Nanoseconds transfer = model.transfer(group.begin, group.end);
+    const bool layers_run = start < backward_end + delayed;
+    const Nanoseconds queued = model.transfer(group.begin, group.end);
+    const Nanoseconds transfer = layers_run ? queued : time_without_queueing(model, queued);
     sent = start + transfer;
     sink(Activity::kTransfer, index, start, sent, transfer);
 
