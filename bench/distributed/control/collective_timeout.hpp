@@ -17,5 +17,11 @@ using TimeoutFlag = std::shared_ptr<std::atomic<TimedOut>>;
 
 /// In the rank's message, the timeout follows these words.
 inline constexpr std::string_view kCollectiveTimedOut = "it has not ended within";
+/// The usual cause of a collective that hangs between GPUs, with its remedy.
+inline constexpr std::string_view kBrokenPeerAccess =
+    "broken peer-to-peer access between GPUs (try NCCL_P2P_DISABLE=1, and look at the IOMMU and "
+    "ACS)";
+/// This advice ends the coordinator's list of causes.
+inline constexpr std::string_view kLongerTimeoutAdvice = "give a longer --timeout";
 
 }  // namespace mergewise

@@ -113,16 +113,13 @@ std::string hang_causes(const Hosts& hosts, TimedOut library, const std::vector<
   const bool nccl = library == TimedOut::kNccl;
   std::vector<std::string> causes;
   if (nccl) {
-    causes = {
-        "broken peer-to-peer access between GPUs (try NCCL_P2P_DISABLE=1, and look at the IOMMU "
-        "and ACS)",
-        "a small /dev/shm in a container (raise --shm-size)"};
+    causes = {std::string(kBrokenPeerAccess), "a small /dev/shm in a container (raise --shm-size)"};
   }
   if (std::ranges::count(hosts, hosts.front()) < std::ssize(hosts)) {
     causes.push_back(fmt::format("a firewall, a wrong MTU or a wrong interface (set {})",
                                  nccl ? "NCCL_SOCKET_IFNAME and NCCL_IB_HCA" : "--interface"));
   }
-  causes.emplace_back("a rank or link that needs more time (give a longer --timeout)");
+  causes.push_back(fmt::format("a rank or link that needs more time ({})", kLongerTimeoutAdvice));
   return fmt::format(". All ranks are alive, so the collective itself hangs. The usual {}: {}.",
                      causes.size() > 1 ? "causes are" : "cause is", join(causes, "; "));
 }

@@ -2,6 +2,7 @@
 #include "bench/measure/selftest/steps.hpp"
 
 #include "bench/core/text.hpp"
+#include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/selftest/in_child.hpp"
 #include "bench/result/result.hpp"
@@ -11,6 +12,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstring>
 #include <fstream>
@@ -47,6 +49,25 @@ tensors:
 )";
 
 Outcome needs_gpu() { return {Verdict::kSkipped, "it needs a GPU"}; }
+
+std::string in_milliseconds(Stamp time) {
+  return fmt::format("{}ms", std::max<Stamp>(time / 1'000'000, 1));
+}
+
+// A run names the causes of a hang when its timeout ends, which must be before it is killed. The
+// rest of the time is for its start and for stopping NCCL. A very short timeout would blame ranks
+// that are merely slow.
+Stamp run_timeout(Stamp time_left) {
+  constexpr Stamp kShortest = 5'000'000'000;
+  return std::clamp(time_left * 2 / 3, kShortest, static_cast<Stamp>(RunConfig().deadline_ns));
+}
+
+// The self-test has no --timeout, and derives that of its runs from its budget.
+std::string with_own_advice(std::string error) {
+  if (const std::size_t at = error.find(kLongerTimeoutAdvice); at != std::string::npos)
+    error.replace(at, kLongerTimeoutAdvice.size(), "give a larger --budget");
+  return error;
+}
 
 std::string appended_to(const char* variable, const std::string& directory) {
   const char* const before = std::getenv(variable);
@@ -173,10 +194,16 @@ Outcome Steps::failure(const ChildResult& ending) const {
   constexpr std::string_view kError = "mergewise: ";
   for (const std::string& line : last_lines(ending.errors)) {
     if (line.starts_with(kError) && !line.starts_with("mergewise: note: "))
-      return {Verdict::kFailed, line.substr(kError.size())};
+      return {Verdict::kFailed, with_own_advice(line.substr(kError.size()))};
   }
   return {Verdict::kFailed,
           fmt::format("it exited with {} and without a verdict{}", ending.code, last)};
+}
+
+Outcome Steps::with_cause_of_hang(Outcome outcome, const ChildResult& ending) const {
+  if (ending.kind == ChildResult::Kind::kTimedOut && gpus() > 1)
+    outcome.detail += fmt::format("; the usual cause of a hang is {}", kBrokenPeerAccess);
+  return outcome;
 }
 
 Outcome Steps::reported(const ChildResult& ending) const {
@@ -271,6 +298,7 @@ std::filesystem::path Steps::write_profile() const {
 
 Outcome Steps::run_config(json config, bool overlap) const {
   config["name"] = "selftest";
+  config["deadline"] = in_milliseconds(run_timeout(deadline_ - now()));
   if (gpus() > 0) config.update({{"device", "cuda"}, {"collective", "nccl"}});
   const auto file = scratch_.path() / "config.json";
   write_file(file, config.dump());
@@ -279,13 +307,13 @@ Outcome Steps::run_config(json config, bool overlap) const {
   const ChildResult ending =
       start({{program_file(), "run", file, "--out", directory, "--no-report"}, own_variables_});
   const json result = json::parse(std::ifstream(directory / "result.json"), nullptr, false);
-  if (result.is_discarded()) return failure(ending);
+  if (result.is_discarded()) return with_cause_of_hang(failure(ending), ending);
   write_file(out_ / (name_ + ".json"), result.dump());
   Outcome outcome = judge_result(without_refused_cases(result), overlap);
   if (ending.kind == ChildResult::Kind::kExited &&
       (ending.code == 0 || (result.at("complete") == true && outcome.verdict == Verdict::kFailed)))
     return outcome;
-  return failure(ending);
+  return with_cause_of_hang(failure(ending), ending);
 }
 
 Outcome Steps::sums(int ranks) const {
@@ -337,8 +365,7 @@ Outcome Steps::replay() {
   }
   if (machine_.emulated) config["iterations"] = {{"block", 1}, {"max", 1}};
   // The run's own budget does not count its start.
-  config["budget"] =
-      fmt::format("{}ms", std::max<Stamp>((deadline_ - now()) * 4 / 5 / 1'000'000, 1));
+  config["budget"] = in_milliseconds((deadline_ - now()) * 4 / 5);
   Outcome outcome = run_config(config, !machine_.emulated);
   outcome.detail = what + ": " + outcome.detail;
   if (machine_.emulated && outcome.verdict == Verdict::kPassed)
@@ -357,7 +384,7 @@ Outcome Steps::pytorch() {
     command.variables["MERGEWISE_PROGRAM"] = program_file();
   const ChildResult ending = start(command);
   if (ending.kind != ChildResult::Kind::kExited || ending.code != kNotStarted)
-    return reported(ending);
+    return with_cause_of_hang(reported(ending), ending);
   return {Verdict::kSkipped, "Python cannot be started: choose one with --python"};
 }
 

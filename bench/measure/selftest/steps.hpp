@@ -35,6 +35,8 @@ class Steps {
 
  private:
   [[nodiscard]] ChildResult start(Command command) const;
+  /// Adds the usual cause if ranks on several GPUs were killed before they could name one.
+  [[nodiscard]] Outcome with_cause_of_hang(Outcome outcome, const ChildResult& ending) const;
   [[nodiscard]] Outcome failure(const ChildResult& ending) const;
   [[nodiscard]] Outcome reported(const ChildResult& ending) const;
   [[nodiscard]] Outcome in_child(const std::string& step) const;

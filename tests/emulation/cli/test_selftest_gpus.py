@@ -55,6 +55,17 @@ def test_a_crash_or_a_hang_ends_only_its_step(machine: Any, trouble: str, budget
     assert steps["streams"].startswith(f"failed: {said}") and steps["convolution"].startswith("passed")
 
 
+@pytest.mark.parametrize(
+    ("trouble", "said"),
+    [("hanging_launches", "All ranks are alive"), ("hang:cudaStreamWaitEvent", "it did not end within")],
+    ids=["the run reports it", "the run is killed"],
+)
+def test_a_collective_that_hangs_names_its_usual_cause(machine: Any, trouble: str, said: str) -> None:
+    outcome = selftest(machine, "nccl", 3, "30s", PTX_GPUS="2", PTX_TROUBLE=trouble)["nccl"]
+    assert said in outcome and "NCCL_P2P_DISABLE=1" in outcome
+    assert "--budget" in outcome and "--timeout" not in outcome
+
+
 def test_what_cannot_run_is_skipped_with_its_reason(machine: Any) -> None:
     steps = selftest(machine, "nccl,convolution", PTX_NCCL_VERSION="22501", PTX_TROUBLE="refused_gpu")
     assert steps["nccl"].startswith("skipped") and "NCCL 2.30" in steps["nccl"]
