@@ -76,6 +76,19 @@ void add_findings(CheckRecord& record, const std::vector<Finding>& findings) {
   record.findings.insert(record.findings.end(), findings.begin(), findings.end());
 }
 
+// Unequal cards can be the reason why NCCL hangs, so they are read before it connects.
+void add_rdma_devices(CheckRecord& record, ControlPlane& control) {
+  const auto devices = all_gather_json(control, rdma_devices());
+  for (std::size_t rank = 0; rank < devices.size(); ++rank)
+    record.ranks[rank]["rdma_devices"] = devices[rank];
+}
+
+// Adds the findings that need no connection.
+void compare_hosts(CheckRecord& record) {
+  add_findings(record, host_findings(record.ranks, record.hosts));
+  add_findings(record, weaker_ports(record.ranks, record.hosts));
+}
+
 // Measures the links between the hosts, and then those between the GPUs of each host.
 void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
                 const NetworkOptions& network, const CheckSettings& settings, Stamp begin) {
@@ -121,7 +134,10 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     record.ranks[rank]["library"] = nullptr;
     record.ranks[rank]["rdma_devices"] = nullptr;
   }
-  if (is_gpu(record.device)) record.findings = host_findings(record.ranks, record.hosts);
+  if (is_gpu(record.device)) {
+    add_rdma_devices(record, control);
+    compare_hosts(record);
+  }
   settings.on_hosts(record);
   record.findings = shared_gpus(record.ranks, record.hosts);
   add_findings(record, paths.failures);
@@ -132,16 +148,14 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     survey_all(record, control, backend, network, settings, begin);
     const auto transports = gather_transports(control, backend);
     for (std::size_t rank = 0; rank < transports.size(); ++rank) {
-      record.ranks[rank]["rdma_devices"] = transports[rank].at("rdma_devices");
       record.ranks[rank]["environment"].update(transports[rank].at("environment"));
     }
     add_findings(record, socket_fallback(record.ranks, record.hosts));
     add_findings(record, missing_gpu_direct(record.ranks, record.hosts));
-    add_findings(record, weaker_ports(record.ranks, record.hosts));
     add_findings(record, below_line_rate(record.links, record.ranks, record.hosts));
   }
   add_findings(record, paths.wrong_interfaces);
-  add_findings(record, host_findings(record.ranks, record.hosts));
+  compare_hosts(record);
   std::stable_partition(record.findings.begin(), record.findings.end(),
                         [](const Finding& finding) { return finding.must_fix; });
   const auto stops = control.all_gather(settings.stop_requested() ? "stop" : "");

@@ -135,3 +135,31 @@ def test_a_hang_of_living_ranks_names_its_usual_causes(machine):
     )
     assert all(words in output for words in ("All ranks are alive", "NCCL_P2P_DISABLE", "/dev/shm")), output
     assert "died" not in output and "firewall" not in output
+
+
+# Starts two hosts. The second one's port is down.
+WITH_UNEQUAL_PORTS = """
+for rank in 0 1; do
+  port=class$rank/infiniband/mlx5_0/ports/1 && mkdir -p $port && echo '400 Gb/sec (4X NDR)' >$port/rate || exit 1
+done
+echo '4: ACTIVE' >class0/infiniband/mlx5_0/ports/1/state; echo '1: DOWN' >class1/infiniband/mlx5_0/ports/1/state
+for rank in 0 1; do
+  RANK=$rank WORLD_SIZE=2 SLURMD_NODENAME=n$rank unshare --mount \\
+    sh -c 'mount --bind class$RANK /sys/class && exec "$@"' sh "$@" --rendezvous file:. --address 127.0.0.1 &
+done
+wait
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("trouble", "output"),
+    [({}, "table"), ({"PTX_TROUBLE": "hanging_launches"}, "table"), ({"PTX_TROUBLE": "hanging_launches"}, "json")],
+)
+def test_a_dead_port_is_named_once_whether_or_not_nccl_works(machine, trouble, output):
+    if subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0:
+        skip_or_fail("needs root and mount namespaces")
+    check = (machine.program, "check", "--device", "cuda", "--timeout", "8s" if trouble else "60s", "--format", output)
+    said = machine.call("sh", "-c", WITH_UNEQUAL_PORTS, "sh", *check, **trouble)
+    assert said.count("the active RDMA ports are none on n1, but 1 x 400 Gbit/s on n0") == 1, said
+    assert ("Verdict" in said) == (not trouble)
