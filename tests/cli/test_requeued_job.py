@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""examples/cluster/benchmark.sbatch keeps the finished cases of a job that Slurm starts again."""
+
+import json
+import os
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+from processes import ROOT
+
+# This stand-in starts one task, whatever its options ask for.
+SRUN = '#!/bin/sh\nwhile [ "${1#-}" != "$1" ]; do shift; done\nunset SLURM_JOB_ID\nexec "$@"\n'
+REPORT = '#!/bin/sh\necho whole >"$4"\n'
+
+
+class Job:
+    def __init__(self, program: Path, config: Path) -> None:
+        self.directory, self.config = config.parent, config
+        self.out = self.directory / "out/7"
+        self.path = os.pathsep.join(map(str, [self.directory, program.parent, os.environ["PATH"]]))
+        for name, text in (("srun", SRUN), ("mergewise-report", REPORT)):
+            (self.directory / name).write_text(text)
+            (self.directory / name).chmod(0o755)
+
+    def start(self, *options: str, **variables: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(
+            ["bash", ROOT / "examples/cluster/benchmark.sbatch", self.config, *options],
+            cwd=self.directory,
+            env={"PATH": self.path, "SLURM_JOB_ID": "7", "DEVICE": "cpu", "MERGEWISE_REPORT": "off"} | variables,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+        )
+
+    def samples(self) -> list[list[float]]:
+        return [case["samples_ns"] for case in json.loads((self.out / "result.json").read_text())["cases"]]
+
+
+@pytest.fixture
+def job(program: Any, make_config: Callable[..., Path]) -> Job:
+    """It was interrupted after the first of its two models."""
+    make_config("second")
+    workloads = [{"file": "first.model.yaml"}, {"file": "second.model.yaml"}]
+    job = Job(Path(program.path), make_config("first", ranks=[1], strategies=["single"], workloads=workloads))
+    done = job.start()
+    assert done.returncode == 0, done.stderr
+    result = json.loads((job.out / "result.json").read_text())
+    (job.out / "result.json").write_text(json.dumps(result | {"complete": False, "cases": result["cases"][:1]}))
+    (job.out / "report.html").write_text("partial\n")
+    return job
+
+
+@pytest.mark.parametrize(
+    ("options", "variables", "keeps"),
+    [([], {"SLURM_RESTART_COUNT": "1"}, True), (["--resume"], {}, True), ([], {}, False)],
+    ids=["requeued", "asked to resume", "another job with that id"],
+)
+def test_a_job_keeps_only_its_own_cases(job: Job, options: list[str], variables: dict[str, str], keeps: bool) -> None:
+    (before,) = job.samples()
+    done = job.start(*options, **variables)
+    assert done.returncode == 0, done.stderr
+    first, second = job.samples()
+    assert (first == before) == keeps and second
+    assert not keeps or (job.out / "report.html").read_text() == "whole\n"
+
+
+def test_a_finding_on_the_earlier_nodes_still_fails_the_job(job: Job) -> None:
+    (job.out / "check.txt").write_text("Fix: a link is slow\nVerdict: 1 thing to fix.\n")
+    for restarts in ("1", "2"):
+        done = job.start(SLURM_RESTART_COUNT=restarts)
+        assert done.returncode == 3 and "Do not trust the kept times" in done.stderr
