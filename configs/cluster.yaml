@@ -49,8 +49,8 @@ collective: nccl
 # Every rank that the launcher started, or else every GPU of this host.
 ranks: all
 # The layers run as real GEMMs and convolutions, so they compete with NCCL as they do in training. Mixed precision is bf16,
-# or fp16 on a V100 or T4. Both streams have the same priority, as in PyTorch. Only the dry run uses the accelerator.
-compute: {mode: gemm, precision: mixed, priority: equal, accelerator: h100}
+# or fp16 on a V100 or T4. Each strategy has the stream priority of its framework. Only the dry run uses the accelerator.
+compute: {mode: gemm, precision: mixed, priority: own, accelerator: h100}
 
 iterations: {block: 5, max: 40, target: 0.01}
 budget: 20m

@@ -14,7 +14,8 @@ collective: nccl
 
 # precision of the layers: fp32, tf32, bf16, fp16 or mixed. Without it, they use TF32 if the GPU has that, and else fp32.
 # The type of the gradients is another key, `grad_dtype`.
-# priority: normal puts the communication stream first. high raises both streams, and equal neither, as in PyTorch.
+# priority: normal puts the communication stream first. high raises both streams, and equal neither, as in DDP.
+# own gives each strategy the priority of its framework.
 compute: {mode: gemm, priority: normal}
 
 # A single GPU has no peer, so a kernel emulates each collective: it moves as many bytes as among `ranks` GPUs, and lasts as
@@ -24,7 +25,8 @@ ranks: [1]
 link: {a_us: 20, gbps: 400, ranks: 8}
 
 # NCCL settings. The emulated link uses two of them. max_ctas is the number of thread blocks (CTAs) per collective, 0 to 64,
-# where 0 lets NCCL choose. merge is buffer (one collective per bucket) or group_call (one per tensor, launched together).
+# where 0 means 2 below 100 Gbit/s, and else 8.
+# merge is buffer (one collective per bucket) or group_call (one per tensor, launched together).
 # With several GPUs also: min_ctas; register_buffers: true, and with it cta_policy: efficiency or zero (copy engines, where
 # they can); uneven_shards: in_place, grouped (a call for each rank) or padded (with copies), for sizes that are not
 # divisible by the number of ranks.

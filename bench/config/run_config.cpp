@@ -199,7 +199,7 @@ RunConfig::Compute detail::read_compute(const Node& node, const std::filesystem:
     compute.precision = one_of(*precision, "precision", {"fp32", "tf32", "bf16", "fp16", "mixed"});
   }
   if (auto priority = node.find("priority")) {
-    compute.priority = one_of(*priority, "priority", {"normal", "high", "equal"});
+    compute.priority = one_of(*priority, "priority", {"normal", "high", "equal", "own"});
   }
   if (auto convolutions = node.find("convolutions")) {
     compute.convolutions = one_of(*convolutions, "way to run convolutions", {"cudnn", "gemm"});

@@ -117,7 +117,8 @@ struct RunConfig {
     /// A run replaces "mixed" with bf16, fp16 or fp32, whichever the device has first.
     std::string precision = "fp32";
     /// With "normal", a GPU's communication stream has a higher priority than its compute stream.
-    /// With "high" both have the highest, and with "equal" both have the default, as in PyTorch.
+    /// With "high" both have the highest, and with "equal" both have the default, as in DDP. "own"
+    /// is like "equal", except for the strategies whose frameworks raise the priority.
     std::string priority = "normal";
     /// How GPUs run convolutions: "cudnn" where that is possible, or always as "gemm".
     std::string convolutions = "cudnn";

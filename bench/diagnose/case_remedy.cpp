@@ -2,6 +2,7 @@
 #include "bench/diagnose/case_remedy.hpp"
 
 #include "bench/core/text.hpp"
+#include "bench/loaders/stream_choice.hpp"
 
 #include <fmt/format.h>
 
@@ -22,8 +23,9 @@ constexpr double kLargePart = 0.25;    // of the exposed time
 BaselineStep baseline_step(const CaseRecord& record, const CaseExposure& exposed,
                            const TimeModel& model) {
   // A stored prediction may be that of an older model, but a stored plan that overlaps with the
-  // next forward pass is not read in full.
-  const bool stored = is_before_forward(record.plan.groups.back());
+  // next forward pass is not read in full. `model` has the costs of the common stream.
+  const bool stored =
+      is_before_forward(record.plan.groups.back()) || record.stream != CommunicationStream::kCommon;
   BaselineStep baseline{exposed.step_ns,
                         stored ? *record.predicted_ns : predict_iteration(model, record.plan)};
   if (exposed.measured) {
@@ -92,8 +94,8 @@ std::optional<Remedy> bf16_remedy(const CaseRecord& record, const BaselineStep& 
   if (std::ranges::any_of(choices.others, has_16_bits)) return std::nullopt;
   if (is_before_forward(record.plan.groups.back())) return std::nullopt;
   // Faster transfers would also bring Horovod's cycles forward, so a bound must leave them out.
-  const auto bound =
-      bf16_bound(choices.profile, plan_from_ends(record.strategy, record.plan.ends()), baseline);
+  const auto bound = bf16_bound(on_stream(choices.profile, record.stream),
+                                plan_from_ends(record.strategy, record.plan.ends()), baseline);
   if (!bound) return std::nullopt;
   return Remedy{"bf16_bound",
                 fmt::format("Sending the same buckets as bf16 gains at most {}.",

@@ -2,7 +2,8 @@
 mergewise_library(loaders
   SOURCES compressor_choice.cpp data_directory.cpp ddp_order.cpp device_rules.cpp eager_time.cpp exporter.cpp exporter_cache.cpp
           load_workloads.cpp model_flags.cpp plan_file.cpp planning.cpp profile_cases.cpp resized_workload.cpp resolve_model.cpp
-          shipped_configs.cpp simulated_compressor.cpp source_directory.cpp strategy_command.cpp unit_notes.cpp vocabulary.cpp workload_profile.cpp
+          shipped_configs.cpp simulated_compressor.cpp source_directory.cpp strategy_command.cpp stream_choice.cpp
+          unit_notes.cpp vocabulary.cpp workload_profile.cpp
   DEPENDS mergewise::strategies mergewise::workloads
   PRIVATE fmt::fmt)
 # This file is compiled separately, so that the installed binary can replace it with one that has no source directory.

@@ -32,7 +32,8 @@ std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
   return {
       only("collective", config.collective, "gloo"),
       only("precision", config.compute.precision, "fp32", "mixed"),
-      only("priority", config.compute.priority, "normal", "equal"),
+      {config.compute.priority == "high",
+       "'priority: high' does not go with 'device: cpu', expected normal"},
       {config.nccl.has_value(),
        "'nccl' does not go with 'device: cpu', which has Gloo: leave it out"},
       {!config.nccl_sweep.empty(),

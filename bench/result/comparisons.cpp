@@ -41,7 +41,8 @@ Ratio case_ratio(const CaseRecord& over, const CaseRecord& under) {
 
 bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
   return a.compressor == b.compressor && a.sweep == b.sweep && a.plan.groups == b.plan.groups &&
-         *a.stored_sends == *b.stored_sends && a.gathered_dtype == b.gathered_dtype;
+         *a.stored_sends == *b.stored_sends && a.gathered_dtype == b.gathered_dtype &&
+         a.stream == b.stream;
 }
 
 std::size_t typical_case(std::span<const CaseRecord> cases, const CaseIndices& of_plan) {

@@ -293,6 +293,7 @@ json case_json(const CaseRecord& record, const std::map<std::string, Profile>& p
     out["compression_modelled_on"] = record.compression_modelled_on;
   }
   if (!record.topology.empty()) out["topology"] = record.topology;
+  if (record.stream == CommunicationStream::kHighPriority) out["high_priority_stream"] = true;
   if (record.compute) out["compute"] = *record.compute;
   if (record.clocks.readings > 0) out["clocks"] = record.clocks;
   if (!record.sweep.empty()) out["sweep"] = record.sweep;

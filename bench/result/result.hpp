@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/config/json_member.hpp"
+#include "bench/core/communication_stream.hpp"
 #include "bench/core/obstacle.hpp"
 #include "bench/core/options.hpp"
 #include "bench/core/units.hpp"
@@ -39,6 +40,8 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 inline constexpr int kResultMethod = 9;
 /// Before this method, NCCL's `uneven_shards` was "grouped" unless the config said otherwise.
 inline constexpr int kMethodOfPaddingInPlace = 6;
+/// Before this method, the shipped configs had `priority: equal` where they have "own".
+inline constexpr int kMethodOfOwnPriorities = 9;
 /// The flag of a case whose plan has `search_limited`.
 inline constexpr const char* kSearchLimitFlag = "search_limit";
 /// The flag of a case whose plan lacks_zero_waits().
@@ -254,6 +257,8 @@ struct CaseRecord {
 
   /// Where Result::earlier has the case, if a resumed run kept it.
   std::optional<std::size_t> earlier_index{};
+
+  CommunicationStream stream = CommunicationStream::kCommon;
 
   /// Returns what tells the workloads of one result apart.
   using WorkloadKey = std::tuple<std::string, std::int64_t, std::optional<double>, std::string>;

@@ -239,6 +239,8 @@ CaseRecord case_from_json(const json& document) {
   record.profile = document.at("profile");
   record.flags = document.at("flags").get<std::vector<std::string>>();
   record.topology = document.value("topology", "");
+  if (document.value("high_priority_stream", false))
+    record.stream = CommunicationStream::kHighPriority;
   if (document.contains("compute")) record.compute = document["compute"].get<GpuCompute>();
   record.within_optimal = document.value("within_optimal", true);
   if (document.contains("clocks")) record.clocks = document["clocks"].get<GpuClocks>();

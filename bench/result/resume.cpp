@@ -34,6 +34,12 @@ void use_earlier_default(json& facts) {
     std::ranges::for_each(facts["config.nccl_sweep"], replace);
 }
 
+void use_earlier_priority(json& facts, const json& earlier_facts) {
+  const json::json_pointer priority("/config.compute/priority");
+  const bool was_equal = earlier_facts.value(priority, json()) == "equal";
+  if (was_equal && facts.value(priority, json()) == "own") facts[priority] = "equal";
+}
+
 std::string job_of(const json& record) {
   const json& workload = record.at("workload");
   return job_id(workload.at("name"), workload.at("batch"), ratio_fit_from(workload),
@@ -65,12 +71,14 @@ std::optional<RunDifference> change_since(const json& earlier, const Result& res
   json now = facts_of(
       {{"config", *result.config}, {"setup", *result.setup}, {"environment", *result.environment}});
   if (earlier.value("method", 1) < kMethodOfPaddingInPlace) use_earlier_default(now);
+  const json before = facts_of(earlier);
+  if (earlier.value("method", 1) < kMethodOfOwnPriorities) use_earlier_priority(now, before);
   // The user may have fixed a script that failed, but one name must not stand for two versions.
   const std::set<std::string> unfinished = unfinished_sets(earlier);
   const auto is_dropped = [&](const json& record) { return unfinished.contains(set_of(record)); };
   if (std::all_of(earlier.at("cases").begin(), earlier.at("cases").end(), is_dropped))
     now.erase("scripts");
-  return difference_of_facts(facts_of(earlier), now, kMayDifferOnResuming);
+  return difference_of_facts(before, now, kMayDifferOnResuming);
 }
 
 void take_finished_sets(Result& result, const json& earlier) {

@@ -68,6 +68,13 @@ bool is_fixed_rule(std::string_view id, const Options& options) {
          std::ranges::none_of(options.values(), is_tuned);
 }
 
+// FSDP2 does so in FSDPCommContext.lazy_init(), and Horovod in ops/cuda_operations.cc. DDP,
+// Megatron, DeepSpeed and DeAR leave the default priority. The other strategies are rules for DDP's
+// buckets, or have no framework.
+bool has_high_priority_stream(std::string_view id) {
+  return id == Fsdp().id() || id == Horovod().id();
+}
+
 std::unique_ptr<Strategy> make_strategy(std::string_view id) {
   for (const Factory factory : kFactories) {
     std::unique_ptr<Strategy> strategy = factory();

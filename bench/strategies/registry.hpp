@@ -22,6 +22,10 @@ namespace mergewise {
 /// which chooses its buckets from the costs, is none.
 [[nodiscard]] bool is_fixed_rule(std::string_view id, const Options& options);
 
+/// Returns whether the framework that runs this strategy launches its collectives on a CUDA stream
+/// with a higher priority than the layers have.
+[[nodiscard]] bool has_high_priority_stream(std::string_view id);
+
 /// Creates a strategy, which the caller owns. The id may be in any case, and may have '-' for '_'.
 /// The id "plan" is accepted too, for a strategy that takes its bucket boundaries from the option
 /// `groups`. Throws InputError for an unknown id, with the valid ids and the nearest match.

@@ -2,6 +2,7 @@
 #include "bench/device/cuda/cuda_stream.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/device/cuda/high_priority_stream.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -71,6 +72,12 @@ void StreamFailure::check() const {
 }
 
 std::shared_ptr<StreamFailure> failure_of(Stream& stream) { return cuda_stream(stream).failure(); }
+
+std::unique_ptr<Stream> create_high_priority_stream(const CudaDevice& device) {
+  device.make_current();
+  const GpuRank where = device.gpu_rank();
+  return std::make_unique<CudaStream>(stream_priorities(where).highest, where);
+}
 
 CudaStream& cuda_stream(Stream& stream) {
   auto* cuda = dynamic_cast<CudaStream*>(&stream);

@@ -3,6 +3,7 @@
 
 #include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
+#include "bench/loaders/stream_choice.hpp"
 #include "bench/plan/time_model.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -14,10 +15,10 @@ namespace mergewise {
 namespace {
 
 void add_to_set(StoredSet& set, const ChoiceConfig& strategy, const std::optional<RatioFit>& ratio,
-                bool uses_nccl) {
+                const RunConfig& config) {
   const auto planner = make_strategy(strategy.id);
   const ChoiceConfig choice = cases_of(set.profile, {strategy}, {}).strategies.at(0);
-  const Options options = (uses_nccl ? with_nccl_defaults(choice) : choice).options;
+  const Options options = (is_gpu(config.device) ? with_nccl_defaults(choice) : choice).options;
   ReadyPlan added{strategy.id};
   added.options = planner->recorded(options);
   added.within_optimal = planner->within_optimal(added.options);
@@ -30,8 +31,9 @@ void add_to_set(StoredSet& set, const ChoiceConfig& strategy, const std::optiona
   if (is_skipped(ratio)) {
     added.reason = ratio.value().skipped;
   } else {
+    const CommunicationStream stream = StreamChoice(config).of(planner->id());
     try {
-      added.plan = planner->plan(TimeModel(as_replayed(set.profile)), options);
+      added.plan = planner->plan(TimeModel(on_stream(as_replayed(set.profile), stream)), options);
     } catch (const UnsupportedError& reason) {
       added.reason = reason.what();
     }
@@ -76,8 +78,7 @@ void add_strategies(StoredRun& run, const std::vector<ChoiceConfig>& strategies,
       continue;
     }
     for (LoadedWorkload& loaded : run.workloads) {
-      for (auto& [key, set] : loaded.stored)
-        add_to_set(set, strategy, loaded.ratio, is_gpu(run.config.device));
+      for (auto& [key, set] : loaded.stored) add_to_set(set, strategy, loaded.ratio, run.config);
     }
     const auto name_in = [&](std::vector<ChoiceConfig>& list) {
       if (std::ranges::count(list, strategy) == 0) list.push_back(strategy);

@@ -40,6 +40,7 @@ std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::str
          strategy.planned.plan, strategy.hash, strategy.failure});
     cases[i].range = fmt::format("{}, {}, {}", range, labels[i], label_of(set.asked.compressor));
     cases[i].predicted_ns = strategy.planned.timeline.iteration_ns;
+    cases[i].stream = strategy.stream;
     if (strategy.swept) {
       cases[i].replayer = swept[strategy.swept->setting].replayer.get();
       cases[i].link = swept[strategy.swept->setting].link;

@@ -21,7 +21,8 @@ std::size_t CaseSet::plan_count() const {
 }
 
 std::vector<CaseSet> CaseSet::single_cases() const {
-  const CaseSet empty{job, ranks, compressor, spec, simulated_cost};
+  CaseSet empty{job, ranks, compressor, spec, simulated_cost};
+  empty.streams = streams;
   std::vector<CaseSet> sets;
   for (const ChoiceConfig& strategy : strategies) sets.emplace_back(empty).strategies = {strategy};
   for (const ReadyPlan& plan : stored_plans) sets.emplace_back(empty).stored_plans = {plan};
@@ -44,6 +45,7 @@ CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
   if (job.stored.empty()) set.strategies = strategies_of(config, job, compressor);
   if (const StoredSet* const stored = set.stored()) set.stored_plans = stored->plans;
   set.commands = job.commands;
+  set.streams = StreamChoice(config);
   return set;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/core/compressor_spec.hpp"
+#include "bench/loaders/stream_choice.hpp"
 #include "bench/measure/run/run_settings.hpp"
 #include "bench/result/result.hpp"
 
@@ -25,6 +26,7 @@ struct CaseSet {
   std::vector<ChoiceConfig> strategies{};          ///< none if a result's plans are repeated
   std::vector<ReadyPlan> stored_plans{};           ///< of that result
   std::vector<StrategyCommand> commands{};
+  StreamChoice streams{};
 
   [[nodiscard]] const StoredSet* stored() const { return job->stored_set(ranks, compressor); }
   [[nodiscard]] std::optional<LinkWaits> waits() const {

@@ -7,19 +7,47 @@
 
 #include <fmt/format.h>
 
+#include <map>
+
 namespace mergewise {
 namespace {
+
+// The performance model of a set on each stream, with its optima.
+class StreamModels {
+ public:
+  struct Model {
+    explicit Model(const Profile& profile) : times(profile), optima(times) {}
+    Model(const Model&) = delete;
+    Model& operator=(const Model&) = delete;
+
+    TimeModel times;
+    Optima optima;
+  };
+
+  explicit StreamModels(const Profile& profile) : profile_(as_replayed(profile)) {}
+
+  Model& of(CommunicationStream stream) {
+    if (!models_.contains(stream)) models_.emplace(stream, on_stream(profile_, stream));
+    return models_.at(stream);
+  }
+
+ private:
+  Profile profile_;
+  std::map<CommunicationStream, Model> models_;
+};
 
 std::string refusal(const Planners& planners, const std::vector<Collective>& collectives) {
   return planners.refusal ? planners.refusal(collectives) : "";
 }
 
-void add_strategy(PlannedSet& set, const ChoiceConfig& choice, const TimeModel& model,
-                  Optima& optima, const Planners& planners) {
+void add_strategy(PlannedSet& set, const ChoiceConfig& choice, StreamModels& models,
+                  const Planners& planners) {
   const auto strategy = make_strategy(choice.id);
   const Options recorded = strategy->recorded(choice.options);
   PlannedStrategy own{choice.id, {}, choice.named_options(), strategy->within_optimal(recorded)};
   own.given_options = choice.options;
+  own.stream = set.asked.streams.of(strategy->id());
+  auto& [model, optima] = models.of(own.stream);
   const auto leave_out = [&](const std::string& reason) {
     own.planned.options = recorded;
     own.planned.options.erase("groups");  // as for a plan file that is measured
@@ -49,10 +77,12 @@ void add_strategy(PlannedSet& set, const ChoiceConfig& choice, const TimeModel& 
   set.strategies.push_back(std::move(own));
 }
 
-void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, const TimeModel& model, Optima& optima,
+void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, StreamModels& models,
                     const Planners& planners) {
   PlannedStrategy own{ready.strategy, {}, ready.named_options, ready.within_optimal};
   own.planned.options = ready.options;
+  own.stream = set.asked.streams.of(ready.strategy);
+  auto& [model, optima] = models.of(own.stream);
   if (ready.plan.groups.empty()) return set.left_out.push_back({own, ready.reason, ready.failed});
   std::vector<Collective> collectives = model.transfer_collectives();
   for (const Group& group : ready.plan.groups) collectives.push_back(group.collective);
@@ -83,17 +113,15 @@ std::vector<std::string> PlannedSet::labels() const {
 
 PlannedSet plan_cases(const CaseSet& set, SetCosts costs, const Planners& planners) {
   PlannedSet planned{set, std::move(costs)};
-  const TimeModel model(as_replayed(planned.costs.profile));
-  Optima optima(model);
-  for (const ChoiceConfig& choice : set.strategies)
-    add_strategy(planned, choice, model, optima, planners);
+  StreamModels models(planned.costs.profile);
+  for (const ChoiceConfig& choice : set.strategies) add_strategy(planned, choice, models, planners);
   std::vector<ReadyPlan> ready = set.stored_plans;
   for (const StrategyCommand& command : set.commands) {
     ready.push_back(is_skipped(set.job->ratio)
                         ? ReadyPlan{command.name, {}, set.job->ratio->skipped}
                         : planners.command(command, planned.costs.profile));
   }
-  for (const ReadyPlan& plan : ready) add_ready_plan(planned, plan, model, optima, planners);
+  for (const ReadyPlan& plan : ready) add_ready_plan(planned, plan, models, planners);
   return planned;
 }
 

@@ -32,6 +32,7 @@ struct PlannedStrategy {
   std::optional<CompressionError> error{};  ///< Only rank 0 computes this and the next.
   std::optional<OtherPlan> other_plan{};
   std::optional<SweptCase> swept{};
+  CommunicationStream stream = CommunicationStream::kCommon;
 };
 
 struct SkippedStrategy {
@@ -46,12 +47,13 @@ struct PlannedSet {
   std::vector<PlannedStrategy> strategies{};  ///< those that are measured
   std::vector<SkippedStrategy> left_out{};
 
-  /// Returns the index of the first strategy that has the plan of strategy `i`.
+  /// Returns the index of the first strategy that has the plan and the stream of strategy `i`.
   [[nodiscard]] std::size_t first_with_plan_of(std::size_t i) const {
     const MergePlan& plan = strategies[i].planned.plan;
     for (std::size_t first = 0;; ++first) {
       const MergePlan& other = strategies[first].planned.plan;
-      if (other.groups == plan.groups && other.chunking == plan.chunking &&
+      if (strategies[first].stream == strategies[i].stream && other.groups == plan.groups &&
+          other.chunking == plan.chunking &&
           gathered_dtype(other, costs.profile.grad_dtype) ==
               gathered_dtype(plan, costs.profile.grad_dtype))
         return first;

@@ -70,10 +70,9 @@ void keep_if_furthest(PlannedStrategy& strategy, OtherPlan other) {
 }
 
 void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
-  const TimeModel calibrated(as_replayed(set.costs.profile));
-  const TimeModel model(as_replayed(varied));
   for (PlannedStrategy& strategy : set.strategies) {
     if (!strategy.given_options || !strategy.probes.empty()) continue;
+    const TimeModel model(on_stream(as_replayed(varied), strategy.stream));
     MergePlan plan;
     try {
       plan = make_strategy(strategy.strategy)->plan(model, *strategy.given_options);
@@ -81,6 +80,7 @@ void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
       continue;  // A search that reaches its limit under these costs has no plan to compare.
     }
     if (given_buckets(plan) == given_buckets(strategy.planned.plan)) continue;
+    const TimeModel calibrated(on_stream(as_replayed(set.costs.profile), strategy.stream));
     keep_if_furthest(strategy, {costs, plan.ends(), predict_iteration(calibrated, plan)});
   }
 }

@@ -184,6 +184,7 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
   record.compression = compression_of(of, strategy);
   if (set.spec.bits != 0) record.topology = of.site.topology.name();
   record.ranks = set.ranks;
+  record.stream = strategy.stream;
   record.hosts = of.site.hosts;
   record.compute = of.set.costs.compute;
   record.communicator = of.site.communicator;

@@ -174,6 +174,8 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
       Compression{replay.stream_compressor.get(), job.vectors(), replay.block_compressor.get(),
                   group().topology(set.compressor), std::move(kernels)},
       job.workload.grad_dtype);
+  if (set.streams.needs_high_priority_stream())
+    replay.replayer->set_high_priority_stream(backend.make_high_priority_stream());
   replay.replayer->set_ranges(Ranges(range_level(settings.config.nvtx), control.rank()));
   return replay;
 }

@@ -126,8 +126,10 @@ std::vector<std::string> compute_as_in_training(RunConfig& config, const std::st
                     "for modeled layer times",
                     arithmetic));
   }
-  config.compute.priority = "equal";
-  const std::string priority = "compute and communication have equal priority, as in PyTorch";
+  config.compute.priority = "own";
+  const std::string priority =
+      "compute and communication have equal priority, as in DDP; only fsdp and horovod communicate "
+      "at a higher one";
   if (!real) return {priority};
   config.compute.precision = arithmetic.empty() ? "mixed" : arithmetic;
   if (arithmetic.empty())

@@ -70,6 +70,9 @@ class Backend {
   /// Returns a communicator whose stream waits after each collective of `inner`.
   [[nodiscard]] virtual std::unique_ptr<Communicator> slow_down(Communicator& inner,
                                                                 const LinkWaits& waits) = 0;
+  /// Returns a stream whose kernels overtake those of the default priority, or null on a device
+  /// without priorities.
+  [[nodiscard]] virtual std::unique_ptr<Stream> make_high_priority_stream() { return nullptr; }
   /// Sets NCCL's options for later connections. It does nothing on a backend without NCCL.
   virtual void set_nccl_options(const RunConfig::Nccl& /*nccl*/) {}
   /// Returns a hook that tells the control plane which bucket is in flight, so that failure

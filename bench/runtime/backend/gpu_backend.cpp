@@ -3,6 +3,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/device/cuda/cuda_device.hpp"
+#include "bench/device/cuda/high_priority_stream.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/untimed.hpp"
@@ -36,9 +37,7 @@
 namespace mergewise {
 namespace {
 
-// The numbers of thread blocks for the emulated link's kernel (unless the config sets it) and for
-// simulated compute.
-constexpr int kLinkBlocks = 8;
+// The number of thread blocks for simulated compute.
 constexpr int kTimedBlocks = 1;
 
 // The config's reader has validated the word.
@@ -84,20 +83,23 @@ void name_interface(const ControlPlane& control, const NetworkOptions& network) 
 // Returns this module's handle of dlopen().
 void* own_module() {
   Dl_info place{};
-  dladdr(&kLinkBlocks, &place);
+  dladdr(&kTimedBlocks, &place);
   return dlopen(place.dli_fname, RTLD_LAZY | RTLD_NOLOAD);
 }
 
 void* cudnn_library() { return open_cudnn(own_module()); }
 
+CudaDeviceOptions device_options(const RankIdentity& identity, const std::string& priority) {
+  return {.rank = identity.rank,
+          .local_rank = identity.local_rank,
+          .high_priority_compute = priority == "high",
+          .high_priority_communication = priority == "high" || priority == "normal"};
+}
+
 class GpuBackend final : public Backend {
  public:
   GpuBackend(const RankIdentity& identity, const GpuOptions& options)
-      : device_(
-            make_cuda_device({.rank = identity.rank,
-                              .local_rank = identity.local_rank,
-                              .high_priority_compute = options.compute.priority == "high",
-                              .high_priority_communication = options.compute.priority != "equal"})),
+      : device_(make_cuda_device(device_options(identity, options.compute.priority))),
         precision_(precision_of(options.compute.precision)),
         cudnn_(options.compute.convolutions == "cudnn"
                    ? std::make_unique<Cudnn>(*device_, cudnn_library)
@@ -174,6 +176,9 @@ class GpuBackend final : public Backend {
                                                         const LinkWaits& waits) override {
     return make_slowed_link(inner, waits, gpu_wait(*device_));
   }
+  [[nodiscard]] std::unique_ptr<Stream> make_high_priority_stream() override {
+    return create_high_priority_stream(*device_);
+  }
   void set_nccl_options(const RunConfig::Nccl& nccl) override { nccl_ = nccl_options(nccl); }
   // There is no hook, because it would be measured with the stream's work. NCCL's errors name the
   // collective instead.
@@ -218,8 +223,8 @@ class GpuBackend final : public Backend {
   }
 
  private:
-  [[nodiscard]] int link_blocks() const {
-    return nccl_.max_ctas > 0 ? nccl_.max_ctas : kLinkBlocks;
+  [[nodiscard]] std::optional<int> link_blocks() const {
+    return nccl_.max_ctas > 0 ? std::optional(nccl_.max_ctas) : std::nullopt;
   }
 
   std::unique_ptr<CudaDevice> device_;

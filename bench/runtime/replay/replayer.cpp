@@ -73,7 +73,7 @@ Replayer::Replayer(Device& device, Communicator& communicator, Compute& compute,
       start_(device.create_event()),
       captured_backward_start_(device.create_event(EventUse::kHold)),
       compute_stream_(device.create_stream(StreamRole::kCompute)),
-      communication_stream_(device.create_stream(StreamRole::kCommunication)) {
+      common_stream_(device.create_stream(StreamRole::kCommunication)) {
   MERGEWISE_CHECK(iteration_.accumulation >= 1, "an iteration has at least one micro-batch");
   MERGEWISE_CHECK(
       iteration_.forward_step.empty() || iteration_.forward_step.size() == tensor_bytes.size(),

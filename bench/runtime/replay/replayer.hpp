@@ -4,6 +4,7 @@
 // communicator.
 #pragma once
 
+#include "bench/core/communication_stream.hpp"
 #include "bench/device/device.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/runtime/collective/communicator.hpp"
@@ -99,13 +100,14 @@ struct PreparedPlan {
   std::optional<std::size_t> root{};
   /// It is set if the all-gathers carry weights of another type, and leave the gradients in shards.
   std::optional<WeightMessages> weights{};
+  CommunicationStream stream = CommunicationStream::kCommon;
 
   /// Returns the elements that this bucket's collective carries, without padding.
   [[nodiscard]] std::size_t carried_elements(std::size_t bucket) const;
   [[nodiscard]] bool reaches_forward() const { return !forward_order.empty(); }
 };
 
-/// Owns the gradients and the two streams of one rank. Used by one thread. All ranks make the same
+/// Owns the gradients and the streams of one rank. Used by one thread. All ranks make the same
 /// calls.
 class Replayer {
  public:
@@ -125,6 +127,10 @@ class Replayer {
   Replayer(const Replayer&) = delete;
   Replayer& operator=(const Replayer&) = delete;
 
+  /// Takes the stream for plans that ask for a high priority. Call it before it runs any of them.
+  void set_high_priority_stream(std::unique_ptr<Stream> stream) {
+    high_priority_stream_ = std::move(stream);
+  }
   /// Sets the NVTX ranges for later iterations.
   void set_ranges(Ranges ranges) { ranges_ = std::move(ranges); }
   /// Names the NVTX range around each later block. run() calls `while_running`, which may be empty,
@@ -193,7 +199,7 @@ class Replayer {
 
   [[nodiscard]] bool simulates_kernels() const { return compression_.simulated.has_value(); }
   [[nodiscard]] Stream& compute_stream() { return *compute_stream_; }
-  [[nodiscard]] Stream& communication_stream() { return *communication_stream_; }
+  [[nodiscard]] Stream& communication_stream(const PreparedPlan& plan);
 
   // The pointers below refer to device memory. The host must access it with Device::upload() and
   // download().
@@ -311,7 +317,10 @@ class Replayer {
   std::vector<std::unique_ptr<Event>> ends_;
   std::vector<std::unique_ptr<Event>> backward_starts_;
   std::unique_ptr<Stream> compute_stream_;
-  std::unique_ptr<Stream> communication_stream_;
+  std::unique_ptr<Stream> common_stream_;
+  std::unique_ptr<Stream> high_priority_stream_;
+  // One of these two. It changes only between blocks, when all streams are idle.
+  Stream* communication_stream_ = common_stream_.get();
 };
 
 }  // namespace mergewise

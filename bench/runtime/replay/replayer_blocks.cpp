@@ -36,8 +36,15 @@ void Replayer::find_message_sizes(PreparedPlan& plan) {
   end_block(plan);
 }
 
+Stream& Replayer::communication_stream(const PreparedPlan& plan) {
+  if (plan.stream == CommunicationStream::kCommon) return *common_stream_;
+  MERGEWISE_CHECK(high_priority_stream_ != nullptr, "a plan has the stream that it asks for");
+  return *high_priority_stream_;
+}
+
 void Replayer::begin_block(PreparedPlan& plan, int iterations, Kernels kernels) {
   MERGEWISE_CHECK(iterations >= 1, "a block has at least one iteration");
+  communication_stream_ = &communication_stream(plan);
   while (ends_.size() < static_cast<std::size_t>(iterations)) {
     ends_.push_back(device_.create_event(EventUse::kTime));
     backward_starts_.push_back(device_.create_event(EventUse::kHold));
@@ -81,7 +88,7 @@ void Replayer::end_block(PreparedPlan& plan) {
 // precedence, because it is the cause.
 void Replayer::synchronize() {
   std::exception_ptr failure;
-  for (Stream* stream : {communication_stream_.get(), compute_stream_.get()}) {
+  for (Stream* stream : {communication_stream_, compute_stream_.get()}) {
     try {
       stream->synchronize();
     } catch (...) {
@@ -95,7 +102,8 @@ void Replayer::capture(PreparedPlan& plan) { plan.graph = capture(plan, nullptr)
 
 std::unique_ptr<Graph> Replayer::capture(PreparedPlan& plan, OrderCheck* order) {
   MERGEWISE_CHECK(!compressor_, "an iteration that compresses was to be repeated");
-  return device_.capture({compute_stream_.get(), communication_stream_.get()}, [&] {
+  communication_stream_ = &communication_stream(plan);
+  return device_.capture({compute_stream_.get(), communication_stream_}, [&] {
     enqueue_iteration({plan, *captured_backward_start_, nullptr, nullptr, order});
   });
 }

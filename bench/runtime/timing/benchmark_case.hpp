@@ -29,9 +29,10 @@ struct BenchmarkCase {
   Replayer* replayer = nullptr;
   const EmulatedLink* link = nullptr;
   std::string range{};  ///< its name in profilers: "resnet50, batch 32, ddp, int8"
-  /// An earlier case with the same plan and replayer, and with no such case before it.
+  /// An earlier case with the same plan, stream and replayer, and with no such case before it.
   std::optional<std::size_t> same_plan_as{};
   Nanoseconds predicted_ns = 0;  ///< of a step; 0 if it is unknown
+  CommunicationStream stream = CommunicationStream::kCommon;
 };
 
 struct BenchmarkSettings {

@@ -88,7 +88,7 @@ Observation observe_rank(Replayer& replayer, const WatchActivity& watch, Prepare
   Observation mine;
   std::unique_ptr<ActivityWatch> recording;
   try {
-    recording = watch(replayer.compute_stream(), replayer.communication_stream());
+    recording = watch(replayer.compute_stream(), replayer.communication_stream(plan));
   } catch (const BackendError& error) {
     mine.failure = error.what();
   }

@@ -33,6 +33,7 @@ TimedCase::TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& ask
       result_(result) {
   result_.same_plan_as = asked.same_plan_as;
   if (replayer_ != nullptr) plan_ = replayer_->prepare(asked.plan);
+  plan_.stream = asked.stream;
 }
 
 bool TimedCase::has_long_steps() const { return result_.estimate_ns >= kLongStep; }

@@ -112,6 +112,54 @@ def test_calibrate_saves_how_long_collectives_queue_behind_layers(version, machi
     assert 0 < profile["queueing_ns"] < max(tensor["backward_ns"] for tensor in profile["tensors"])
 
 
+def write_standard(machine, strategies, priority="own"):
+    config = yaml.safe_load((ROOT / "configs/standard.yaml").read_text())
+    assert config["compute_on_gpus"]["priority"] == "own"
+    config["compute_on_gpus"]["priority"] = priority
+    config["iterations"]["max"] = 2
+    (machine.directory / "mine.yaml").write_text(json.dumps(config | {"strategies": strategies}))
+    return "mine.yaml"
+
+
+def test_one_gpu_ranks_as_two_on_the_same_slow_link(run, machine):
+    config = write_standard(machine, ["ddp", "single", "priority"])
+    alone, pair = (run(gpus, "t4", config, "--model", "resnet50", "--comm-ratio", 1.5)[1] for gpus in (1, 2))
+    assert changes(alone) == pytest.approx(changes(pair), abs=0.02)
+
+
+def test_each_rival_communicates_at_the_priority_of_its_framework(run, machine):
+    halves = {"reshard_after_forward": False, "prefetch": "all", "reduce_scatter_buffers": "all"}
+    strategies = [
+        {"dear": {"cap_bytes": 4_000_000, "prefetch": "all"}},
+        {"fsdp": {"unit_bytes": 4_000_000, **halves}},
+        {"horovod": {"cycle_ns": 4_000_000, "completion": "async"}},
+        {"megatron": {"bucket_size": 1_000_000}},
+    ]
+    _, own = run(2, "h100", write_standard(machine, strategies), "--model", "resnet50", "--comm-ratio", 1)
+    assert [case["strategy"] for case in own["cases"] if case.get("high_priority_stream")] == ["fsdp", "horovod"]
+    assert not any(row["same_plan_as"] for ranking in own["verdict"]["rankings"] for row in ranking["rows"])
+    assert max(abs(case["prediction_error"]) for case in own["cases"]) < 0.05
+
+    def steps_with(priority):
+        config = own["config"] | {"compute": own["config"]["compute"] | {"priority": priority}}
+        (machine.directory / "planned.json").write_text(json.dumps(own | {"config": config}))
+        _, result = run(2, "h100", "planned.json")
+        assert any("high_priority_stream" in case for case in result["cases"]) == (priority == "own")
+        return {case["strategy"]: case["summary"]["median_ns"] for case in result["cases"]}
+
+    equal, raised = steps_with("equal"), steps_with("normal")
+    assert all(raised[strategy] < 0.985 * equal[strategy] for strategy in equal)
+    expected = equal | {strategy: raised[strategy] for strategy in ("fsdp", "horovod")}
+    assert steps_with("own") == pytest.approx(expected, rel=0.006)
+
+
+@pytest.mark.parametrize("model", ["h100", "t4"])
+def test_plans_with_many_buckets_are_predicted_within_a_tenth(run, machine, model):
+    strategies = ["wfbp", {"ddp": {"cap_bytes": 500_000}}, {"dear": {"cap_bytes": 1, "prefetch": "all"}}]
+    _, result = run(2, model, write_standard(machine, strategies), "--model", "resnet50", "--comm-ratio", 1.5)
+    assert [case["prediction_error"] for case in result["cases"]] == pytest.approx([0] * 3, abs=0.1)
+
+
 def sweep_of(entry):
     """Returns the entries with fixed sizes that a tuned entry of `standard` competes with."""
     if isinstance(entry, str):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`mergewise run` on one GPU, with its kernels as nvcc compiled them."""
 
+import json
 import sys
 from itertools import product
 
@@ -49,6 +50,30 @@ def test_every_strategy_is_verified_as_a_graph(machine, mode, order):
     )
     assert machine.verified() == set(product(REPLAYABLE, ["none"]))
     assert all(case["launches"] for case in machine.result()["cases"])
+
+
+@pytest.mark.parametrize(("gbps", "max_ctas", "blocks"), [(25, 0, 2), (100, 0, 8), (25, 3, 3)])
+def test_a_slow_link_holds_fewer_sms_than_a_fast_one(machine, gbps, max_ctas, blocks):
+    machine.run(link=LINK | {"gbps": gbps}, nccl={"max_ctas": max_ctas})
+    assert machine.result()["cases"][0]["communicator"].endswith(f"by {blocks} thread blocks")
+
+
+@pytest.mark.parametrize("graphs", [False, True])
+def test_plans_on_streams_of_two_priorities_are_verified_in_turns(machine, graphs):
+    machine.run(
+        strategies=["horovod", "wfbp"], link=LINK, nccl={"max_ctas": 1}, compute={"priority": "own"}, graphs=graphs
+    )
+    cases = machine.result()["cases"]
+    assert [(case["verified"], "high_priority_stream" in case) for case in cases] == [(True, True), (True, False)]
+
+
+def test_a_run_of_an_earlier_release_resumes_with_the_priority_that_replaced_its_own(machine):
+    keys = {"link": LINK, "nccl": {"max_ctas": 1}}
+    machine.run(**keys, compute={"priority": "equal"})
+    earlier = machine.result()
+    assert "priority" in machine.run("--resume", **keys, compute={"priority": "own"}, status=2)
+    (machine.directory / "result.json").write_text(json.dumps(earlier | {"method": 8}))
+    assert "resuming after 1 finished" in machine.run("--resume", **keys, compute={"priority": "own"})
 
 
 def test_real_work_runs_in_bf16_with_copied_buffers(machine):

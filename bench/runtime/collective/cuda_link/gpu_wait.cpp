@@ -10,9 +10,6 @@
 namespace mergewise {
 namespace {
 
-// NCCL takes two channels on a network that is as slow as a slowed link, and each holds an SM.
-constexpr unsigned kSlowNetworkBlocks = 2;
-
 class GpuWait {
  public:
   explicit GpuWait(CudaDevice& device)

@@ -10,6 +10,9 @@
 
 namespace mergewise {
 
+/// NCCL takes two channels on a slow network, and each holds an SM.
+inline constexpr unsigned kSlowNetworkBlocks = 2;
+
 /// Counts the emulated collectives. It is in device memory, because graphs relaunch the kernel
 /// without the host.
 struct OccupationCounts {

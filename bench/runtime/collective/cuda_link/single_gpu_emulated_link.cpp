@@ -6,19 +6,24 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 
 namespace mergewise {
 namespace {
 
+// From this rate on, a network counts as fast, and two SMs may not move its bytes in time.
+constexpr double kFastNetworkGbps = 100;
+constexpr unsigned kFastNetworkBlocks = 8;
+
 class SingleGpuLink : public EmulatedLink {
  public:
-  SingleGpuLink(CudaDevice& device, int ranks, const LinkModel& link, int blocks)
+  SingleGpuLink(CudaDevice& device, int ranks, const LinkModel& link, std::optional<int> blocks)
       : device_(device),
         ranks_(ranks),
         nominal_(link),
         link_(link),
-        blocks_(blocks),
+        given_blocks_(blocks),
         counts_(device.allocate(sizeof(OccupationCounts))),
         shared_bytes_(reserve_shared_memory(device.gpu().capability)) {}
 
@@ -27,7 +32,7 @@ class SingleGpuLink : public EmulatedLink {
     return fmt::format(
         "one GPU that is kept busy as by a ring of {} on an emulated link of {} us and {} Gbit/s, "
         "by {} thread blocks",
-        ranks_, nominal_.a_us, nominal_.gbps, blocks_);
+        ranks_, nominal_.a_us, nominal_.gbps, blocks());
   }
   [[nodiscard]] int rank() const override { return 0; }
   [[nodiscard]] int size() const override { return 1; }
@@ -89,6 +94,14 @@ class SingleGpuLink : public EmulatedLink {
     return static_cast<Bytes>(count) * size_of(dtype);
   }
 
+  // A slow link that a ratio speeds up stands for the slowed link of several GPUs, whose waits hold
+  // the same SMs at every rate.
+  [[nodiscard]] unsigned blocks() const {
+    if (given_blocks_) return static_cast<unsigned>(*given_blocks_);
+    const bool is_slow = std::min(nominal_.gbps, link_.gbps) < kFastNetworkGbps;
+    return is_slow ? kSlowNetworkBlocks : kFastNetworkBlocks;
+  }
+
   // Occupies the GPU for the modeled `time` of a collective of `bytes`, working on the `size`
   // bytes at `data`.
   void emulate(Time time, Bytes bytes, std::byte* data, Bytes size, Stream& stream) {
@@ -103,14 +116,14 @@ class SingleGpuLink : public EmulatedLink {
     };
     occupy({data, static_cast<std::size_t>(size), whole(kByteInNanosecond), whole(model),
             reinterpret_cast<OccupationCounts*>(counts_->data()), shared_bytes_},
-           static_cast<unsigned>(blocks_), as_cuda(stream));
+           blocks(), as_cuda(stream));
   }
 
   CudaDevice& device_;
   const int ranks_;
   const LinkModel nominal_;
   LinkModel link_;
-  const int blocks_;
+  const std::optional<int> given_blocks_;
   std::unique_ptr<Buffer> counts_;
   const std::size_t shared_bytes_;
   bool grouping_ = false;
@@ -120,8 +133,9 @@ class SingleGpuLink : public EmulatedLink {
 }  // namespace
 
 std::unique_ptr<EmulatedLink> make_single_gpu_link(CudaDevice& device, int ranks,
-                                                   const LinkModel& link, int blocks) {
-  MERGEWISE_CHECK(ranks >= 1 && blocks >= 1, "a link has ranks and thread blocks");
+                                                   const LinkModel& link,
+                                                   std::optional<int> blocks) {
+  MERGEWISE_CHECK(ranks >= 1 && blocks.value_or(1) >= 1, "a link has ranks and thread blocks");
   return std::make_unique<SingleGpuLink>(device, ranks, link, blocks);
 }
 

@@ -174,6 +174,7 @@ TEST(GpuBackend, EqualPrioritiesAreBothTheDefault) {
     return found;
   };
   EXPECT_THAT(priorities("equal"), ElementsAre(0, 0));
+  EXPECT_THAT(priorities("own"), ElementsAre(0, 0));
   EXPECT_THAT(priorities("normal"), ElementsAre(0, -5));
 }
 
