@@ -29,6 +29,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     modeled: bool = False  # The run waited for layer times that its release of Mergewise estimated.
     planner: int = 1  # The latest method of `run` that changed how this case gets its plan.
     work: int = 1  # The latest method that changed what a GPU executes for this case.
+    predictor: int = 1  # The latest method that changed how a run predicts this case's step.
     earlier_batch: int = 0  # The batch that the same shipped config had in earlier releases, if that was another.
     ratio_batch: int = 0  # The batch of a case that asks for a `comm_ratio`, which identifies it instead.
     scaled: bool = False  # The run multiplied the simulated layer times to reach that ratio.
@@ -120,6 +121,7 @@ def pooled(runs: Sequence[Details]) -> Details:
         modeled=all(run.modeled for run in runs),
         planner=max(run.planner for run in runs),
         work=max(run.work for run in runs),
+        predictor=max(run.predictor for run in runs),
         earlier_batch=max(run.earlier_batch for run in runs),
         ratio_batch=max(run.ratio_batch for run in runs),
         scaled=any(run.scaled for run in runs),

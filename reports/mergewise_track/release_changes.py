@@ -7,6 +7,7 @@ from typing import NamedTuple
 from mergewise_track.cases import Fields, option_key, value_text
 from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details
+from mergewise_track.fitted_jobs import PREDICTION
 
 _MAX_RESCALING = 1.03
 _ROUNDING = 1e-4  # Details keep six digits.
@@ -22,6 +23,7 @@ class Change(NamedTuple):
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
 MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster or an update")
 WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
+PREDICTION_CHANGED = Change("its step is judged against its prediction, which a release of Mergewise changed")
 CLOCK_CHANGED = Change("only one side has virtual times", remedy="measure both sides on real GPUs")
 RULE_CHANGED = Change(
     "Horovod follows its rule for CPUs on one side, and that for NCCL on the other",
@@ -62,9 +64,16 @@ def change_between(old: Details, old_software: Fields, new: Details, new_softwar
         return RULE_CHANGED
     if old.work != new.work:
         return WORK_CHANGED
+    if old.predictor != new.predictor and _is_judged_by_prediction(old, new):
+        return PREDICTION_CHANGED
     if layers := _layer_times(old, old_software, new, new_software):
         return Change(layers)
     return PLANNER_CHANGED if old.planner != new.planner and old.plans.keys() != new.plans.keys() else None
+
+
+def _is_judged_by_prediction(old: Details, new: Details) -> bool:
+    are_fitted = bool(old.link_ns and new.link_ns)
+    return are_fitted and old.relative.keys() & new.relative.keys() == {PREDICTION}
 
 
 def _layer_times(old: Details, old_software: Fields, new: Details, new_software: Fields) -> str:

@@ -73,6 +73,69 @@ def test_the_new_wait_changed_only_slowed_links_between_gpus(mergewise, environm
 
 
 @pytest.mark.parametrize(
+    ("environment", "nominal_gbps", "gbps", "max_ctas", "sweep", "verdict"),
+    [
+        (GPU, 4, 4, 0, "", "not comparable"),
+        (GPU, 4, 120, 0, "", "not comparable"),
+        (GPU, 400, 4, 0, "", "not comparable"),
+        (GPU, 4, 4, 8, "max_ctas=0", "not comparable"),
+        (GPU, 100, 100, 0, "", "slower"),
+        (GPU, 4, 4, 8, "", "slower"),
+        (GPU, 4, 4, 0, "max_ctas=4", "slower"),
+        ({}, 4, 4, 0, "", "slower"),
+    ],
+)
+def test_two_sms_changed_only_the_slow_link_of_one_gpu(
+    mergewise, environment, nominal_gbps, gbps, max_ctas, sweep, verdict
+):
+    config = {"link": {"a_us": 500, "gbps": nominal_gbps}, "nccl": {"max_ctas": max_ctas}}
+
+    def record(step, method):
+        document = json.loads(result({"ddp": step}, environment, link={"a_us": 500, "gbps": gbps}, sweep=sweep))
+        return json.dumps(document | {"method": method, "config": config})
+
+    side("a", lambda noise: record(noise, 8))
+    side("b", lambda noise: record(1.3 * noise, 9))
+    assert list(mergewise("compare a b --format json").verdicts.values()) == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("environment", "priority", "changed"),
+    [(GPU, "own", {"fsdp", "horovod"}), (GPU, "equal", set()), ({}, "own", set())],
+)
+def test_their_own_priority_changed_only_fsdp_and_horovod_on_gpus(mergewise, environment, priority, changed):
+    strategies = ("ddp", "fsdp", "horovod", "megatron")
+
+    def record(step, method, priority):
+        document = json.loads(result(dict.fromkeys(strategies, step), environment))
+        return json.dumps(document | {"method": method, "config": {"compute": {"priority": priority}}})
+
+    side("a", lambda noise: record(noise, 8, "equal"))
+    side("b", lambda noise: record(1.3 * noise, 9, priority))
+    assert mergewise("compare a b --format json").verdicts == {
+        name(strategy): "not comparable" if strategy in changed else "slower" for strategy in strategies
+    }
+
+
+@pytest.mark.parametrize(
+    ("strategies", "verdicts"), [(["wfbp"], ["not comparable"]), (["ddp", "wfbp"], ["same", "same"])]
+)
+def test_a_corrected_prediction_is_no_slower_step(mergewise, strategies, verdicts):
+    job = {"name": "net", "batch": 8, "bytes": 1000, "requested_comm_ratio": 1}
+
+    def record(noise, method, excess):
+        document = json.loads(result(dict.fromkeys(strategies, noise), GPU, workload=job, profile="net"))
+        for case in document["cases"]:
+            case["predicted_ns"] = 1e6 * (excess if case["strategy"] == "wfbp" else 1)
+        profiles = {"net": {"all_reduce": {"b_ns_per_byte": 500 * noise}}}
+        return json.dumps(document | {"method": method, "config": {"compute": {"mode": "gemm"}}, "profiles": profiles})
+
+    side("a", lambda noise: record(noise, 8, 1.4))
+    side("b", lambda noise: record(noise, 9, 1))
+    assert list(mergewise("compare a b --format json").verdicts.values()) == verdicts
+
+
+@pytest.mark.parametrize(
     ("strategy", "verdict"), [("deepspeed", "not comparable"), ("mergecomp", "not comparable"), ("xla", "slower")]
 )
 def test_the_plans_that_a_release_corrected_are_not_compared(mergewise, strategy, verdict):

@@ -43,6 +43,8 @@ _CLUSTER_BATCHES = {
 }
 _JOB_FIELDS = ("workload", "batch", "comm_ratio", "ratio_of", "grad_dtype", "compressor", "sweep", "ranks")
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
+# From this rate on, method 9 left a single GPU's emulated link as it was.
+_FAST_NETWORK_GBPS = 100
 
 
 class Environment(Struct):
@@ -173,7 +175,24 @@ def _name_with_batch(fields: Fields, batch: int) -> str:
     return name_of(fields | {"batch": str(batch)} if "batch" in fields else fields)
 
 
+def _holds_two_sms_alone(case: Case, config: Config) -> bool:
+    """Whether one GPU emulates a slow link for this case, and nobody chose the number of thread blocks."""
+    swept = dict(setting.split("=", 1) for setting in case.sweep.split() if "=" in setting)
+    has_given_blocks = str(swept.get("max_ctas", config.nccl.get("max_ctas", 0))) != "0"
+    if not case.link or has_given_blocks:
+        return False
+    return any(gbps and gbps < _FAST_NETWORK_GBPS for gbps in (case.link.gbps, config.link.get("gbps")))
+
+
+def _has_raised_priority(case: Case, config: Config) -> bool:
+    return config.compute.get("priority") == "own" and case.strategy in ("fsdp", "horovod")
+
+
 def _work_of(case: Case, result: Result, config: Config, profile: Profile | None) -> int:
+    # Method 9 changed the thread blocks of a slow emulated link, and the stream of FSDP2 and Horovod.
+    has_other_contention = _holds_two_sms_alone(case, config) or _has_raised_priority(case, config)
+    if result.method >= 9 and result.environment.get("gpu") and has_other_contention:
+        return 9
     # Methods 7 and 8 changed the thread blocks of the waits that slow a real link, and method 7 also their start.
     if result.method >= 7 and result.environment.get("gpu") and case.workload.slowed_link and not case.link:
         return min(result.method, 8)
@@ -195,11 +214,22 @@ def _gpu_load(method: int) -> int:
 
 
 def _planner_beside_real_layers(case: Case, method: int) -> int:
-    """Method 8 added the time that a collective queues behind a GPU's layers to the calibrated costs."""
+    """Method 8 added the time that a collective queues behind a GPU's layers to the calibrated costs.
+
+    Method 9 counts it only while a layer runs.
+    """
     follows_costs = case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority")
     if method >= 8 and (follows_costs or case.strategy == "deferred_gather" or "tuned" in case.options.values()):
-        return 8
+        return min(method, 9)
     return _gpu_load(method) if follows_costs else 1
+
+
+def _predictor_of(case: Case, result: Result, config: Config) -> int:
+    """Method 9 shortened the prediction of each collective that starts while no layer of a GPU runs."""
+    # DDP's default has too few of them for that to reach a threshold.
+    is_default_ddp = case.strategy == "ddp" and not case.named_options
+    has_queueing = result.environment.get("gpu") and config.has_real_gemms
+    return 9 if result.method >= 9 and has_queueing and not is_default_ddp else 1
 
 
 def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> list[Measurement]:
@@ -268,6 +298,7 @@ def _details(
         label="" if case.row.label == case.strategy else case.row.label,
         planner=planner,
         work=_work_of(case, result, config, profile),
+        predictor=_predictor_of(case, result, config),
         earlier_batch=earlier_batch,
         earlier_name=_name_with_batch(fields, earlier_batch) if earlier_batch else "",
         ratio_batch=ratio_batch,
