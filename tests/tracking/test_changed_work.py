@@ -91,7 +91,9 @@ def test_two_sms_changed_only_the_slow_link_of_one_gpu(
     config = {"link": {"a_us": 500, "gbps": nominal_gbps}, "nccl": {"max_ctas": max_ctas}}
 
     def record(step, method):
-        document = json.loads(result({"ddp": step}, environment, link={"a_us": 500, "gbps": gbps}, sweep=sweep))
+        document = json.loads(
+            result({"ddp": step}, environment, ranks=1, link={"a_us": 500, "gbps": gbps}, sweep=sweep)
+        )
         return json.dumps(document | {"method": method, "config": config})
 
     side("a", lambda noise: record(noise, 8))

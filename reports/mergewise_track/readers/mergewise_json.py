@@ -179,7 +179,7 @@ def _holds_two_sms_alone(case: Case, config: Config) -> bool:
     """Whether one GPU emulates a slow link for this case, and nobody chose the number of thread blocks."""
     swept = dict(setting.split("=", 1) for setting in case.sweep.split() if "=" in setting)
     has_given_blocks = str(swept.get("max_ctas", config.nccl.get("max_ctas", 0))) != "0"
-    if not case.link or has_given_blocks:
+    if case.ranks != 1 or not case.link or has_given_blocks:
         return False
     return any(gbps and gbps < _FAST_NETWORK_GBPS for gbps in (case.link.gbps, config.link.get("gbps")))
 
