@@ -35,12 +35,12 @@ def _may_follow_from_batch(old: Sequence[Details], new: Sequence[Details]) -> bo
     return math.log(before / after) > min(_SAME_LENGTH, _LEAST_SHARE * math.log(shrinkage))
 
 
-def may_follow_from_shorter_passes(row: Row, old: Sequence[Details], new: Sequence[Details]) -> bool:
-    """Whether a step that is divided by its passes may have grown only because they got shorter."""
+def is_within_threshold(row: Row, old: Sequence[Details], new: Sequence[Details]) -> bool:
+    """Whether a step that is divided by its passes is within its threshold, after allowing for shorter passes."""
     before, after = (median(run.passes_ns for run in side) for side in (old, new))
-    if not (row.base and row.new and before > after > 0):
+    if not (row.base and row.new and after):
         return False
-    with_same_other_costs = 1 + max(row.base - 1, 0) * before / after
+    with_same_other_costs = row.base + max(row.base - 1, 0) * max(before / after - 1, 0)
     return row.new < (1 + (row.threshold or 0)) * with_same_other_costs
 
 

@@ -40,6 +40,12 @@ class Confounder(Enum):
     SHORTER_MEDIAN = auto()
 
 
+def _as_far_as_measured(predicted: Row, step: Row) -> Row:
+    """A prediction that grew by more than the measured step shows a poor calibration, and no loss."""
+    against_prediction = step.relative.ratio if step.relative else None
+    return replace(predicted, new=(predicted.new or 0) * min(against_prediction or 1, 1))
+
+
 @dataclass(frozen=True)
 class Part:
     test: Test
@@ -56,7 +62,7 @@ class Part:
             case Confounder.FASTER_LINK:
                 is_explained = fitted_jobs.follows_faster_link(step)
             case Confounder.SHORTER_PASSES:
-                is_explained = fitted_batches.may_follow_from_shorter_passes(row, old, new)
+                is_explained = fitted_batches.is_within_threshold(_as_far_as_measured(row, step), old, new)
             case Confounder.NONE:
                 is_explained = False
         return None if is_explained and fitted_jobs.has_grown(row) else row

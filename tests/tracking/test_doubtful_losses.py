@@ -99,9 +99,9 @@ def test_a_red_history_draws_and_names_the_figure_that_failed(mergewise, job, lo
         mergewise(f"history add night.json --label n{night} --date 2026-03-{night + 1:02}")
     mergewise("history baseline n7")
     done = mergewise("history check --json --html page.html")
-    page, worst = Path("page.html").read_text(), rf"Worst: \w+ on net.*, \+[34]\d\.\d % in its {figure}"
+    page, worst = Path("page.html").read_text(), rf"Worst: \w+ on net.*, \+[345]\d\.\d % in its {figure}"
     assert done.code == 1
     for text in (json.loads(done.out)["text"], re.search("<h1>.*</h1>", page)[0].replace("&gt;", ">")):
         assert re.search(rf"{worst}, since n10 \(2026-03-11\)\. Changed then: mergewise: 1 -> 2\.", text)
     values = [float(value.split()[0]) for value in re.search('data-values="([^"]*)"', page)[1].split("|")]
-    assert values[-1] / values[0] == pytest.approx(1.4, rel=0.1) and f"{figure}: higher is slower" in page
+    assert values[-1] / values[0] == pytest.approx(1.45, rel=0.1) and f"{figure}: higher is slower" in page

@@ -68,7 +68,8 @@ def test_an_undecided_case_that_looks_far_slower_does_not_pass(mergewise, factor
     results("b", {"ddp": 1})
     results("b", {"ddp": 1, "wfbp": factor}, launches=2)
     done = mergewise("compare a b --junit j.xml")
-    assert done.code == code and (f"{name('wfbp')} looks" in last_line(done)) == bool(code)
+    assert done.code == code and (f"Undecided, but {name('wfbp')} looks" in last_line(done)) == bool(code)
+    assert (f"Not yet certain: {name('wfbp')} looks" in last_line(done)) == (factor == 1.3)
     assert (f"could have been missed: {name('wfbp')}" in last_line(done)) != bool(code)
     assert "Left out: 3 incomplete runs." in last_line(done) and f"b/4: no value for {name('wfbp')}" in done.out
     assert mergewise("compare a b --threshold 100%").code == 3 * (factor > 2)
