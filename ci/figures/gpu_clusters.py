@@ -39,12 +39,15 @@ def _cells(result: Json) -> dict[str, str]:
     if ranking["left_out_jobs"]:
         raise RunRejected(f"{ranking['title']} leaves out a model, but the pages promise all four: choose another GPU")
     cells = {}
-    for row in sorted(ranking["rows"], key=lambda row: (row["kind"] == "lossy", row["cases"])):
+    hook = ranking["rows"][-1]
+    for row in sorted(ranking["rows"], key=lambda row: (row is hook, row["cases"])):
         score = f"{signed(row['score']['with_slowdown'])} / {signed(row['score']['without_slowdown'])}"
-        if row["kind"] == "lossy":
+        if row is hook:
             cells[HOOK] = score
         elif row["cases"] != ranking["baselines"]:
-            cells[row["label"]] = "n/a" if row["kind"] == "needs_mixed_precision" else score
+            # The GPUs without bf16 compute in fp32 here, so their rows with fp16 have no figure.
+            label = row["label"].replace("=fp16", "=bf16")
+            cells[label] = "n/a" if row["kind"] == "needs_mixed_precision" else score
     return cells
 
 
