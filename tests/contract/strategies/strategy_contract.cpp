@@ -106,7 +106,8 @@ std::vector<Options> variants_of(const std::vector<OptionSpec>& specs) {
       std::ranges::count(specs, "distributed_optimizer", &OptionSpec::name) > 0;
   for (const OptionSpec& spec : specs) {
     for (const std::string& choice : spec.choices) {
-      Options options({{spec.name, choice}});
+      Options options;
+      options.set(spec.name, choice);
       variants.push_back(options);
       if (shards_update) options.set("distributed_optimizer", std::string("true"));
       if (shards_update) variants.push_back(options);

@@ -17,12 +17,12 @@
 namespace mergewise {
 namespace {
 
-constexpr int kRanks = 4;
+constexpr int kCountedRanks = 4;
 using SizesByCollective = std::map<Collective, std::multiset<Bytes>>;
 
 class CountingRanks : public EmulatedRanks {
  public:
-  CountingRanks() : EmulatedRanks(kRanks, nullptr, {}) {}
+  CountingRanks() : EmulatedRanks(kCountedRanks, nullptr, {}) {}
 
   void all_reduce(std::byte*, std::size_t count, DType dtype, Stream&) override {
     note(Collective::kAllReduce, count, dtype);
