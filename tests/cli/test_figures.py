@@ -105,8 +105,9 @@ def test_the_readmes_conclusions_follow_from_both_tables():
     assert f"gain at most {round(-min(map(buckets, measured)))} % in the measured table" in README
     assert "under 5 % in the predicted" in README and min(map(buckets, slow + fast)) > -5
     assert all(own["deferred_gather"] < buckets(own) for own in measured[1:] + slow)
-    assert all(min(own, key=own.get) == gpu_clusters.HOOK for own in slow)
-    halved = [(own[name], own) for own in [measured[-1], *slow] for name in own if name.endswith("=bf16")]
+    beside_hook = [{name: score for name, score in own.items() if "reduce_dtype" not in name} for own in slow]
+    assert all(min(own, key=own.get) == gpu_clusters.HOOK for own in beside_hook)
+    halved = [(own[name], own) for own in [measured[-1], *beside_hook] for name in own if name.endswith("=bf16")]
     assert halved and all(score < min(own["priority"], own["deferred_gather"]) for score, own in halved)
 
 

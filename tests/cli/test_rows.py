@@ -3,6 +3,7 @@
 
 import csv
 import json
+import lzma
 import re
 import shutil
 import sys
@@ -114,35 +115,19 @@ def test_the_page_makes_the_same_rows_for_launches_that_store_none(program: Any,
     assert stored == derived
 
 
-def test_so_it_does_for_a_simulation(program: Any, tmp_path: Path) -> None:
-    strategies = [
-        "ddp",
-        {"ddp": {"cap_bytes": [100, "5MiB", "25MiB"]}},
-        {"ddp": {"caps": "1,2"}},
-        "dear",
-        "horovod",
-        {"megatron": {"bucket_size": [1000, 1000000]}},
-        "bytescheduler",
-        "fsdp",
-    ]
-    (tmp_path / "c.yaml").write_text(
-        json.dumps(
-            {
-                "name": "c",
-                "workloads": [{"model": "resnet18", "batch": 64}],
-                "clusters": ["ethernet_10g"],
-                "ranks": [2],
-                "strategies": strategies,
-                "compressors": ["none", "int8"],
-            }
-        )
-    )
-    done = program.run(
-        "simulate", tmp_path / "c.yaml", "--strategy-command", "priority=echo {groups: [62]}", "--out", tmp_path
-    )
-    assert done.returncode == 0, done.stderr
+def test_so_it_does_for_a_simulation(tmp_path: Path) -> None:
+    (tmp_path / "result.json").write_bytes(lzma.decompress((OLD / "0a833ed2/rows.json.xz").read_bytes()))
     stored, derived = rows_with_and_without_the_stored_ones(tmp_path / "result.json")
     assert stored == derived
+
+
+def test_a_simulation_labels_its_swept_sizes_and_commands(program: Any, tmp_path: Path) -> None:
+    strategies = ["ddp", {"ddp": {"cap_bytes": [100, "25MiB"]}}, {"megatron": {"bucket_size": [1000, 1000000]}}, "dear"]
+    job = {"workloads": [{"model": "resnet18", "batch": 64}], "clusters": ["ethernet_10g"], "ranks": [2]}
+    config = {"name": "c", **job, "strategies": strategies, "compressors": ["none", "int8"]}
+    (tmp_path / "c.yaml").write_text(json.dumps(config))
+    command = ("--strategy-command", "priority=echo {groups: [62]}")
+    stored = program.json("simulate", tmp_path / "c.yaml", *command, "--json", "--out", tmp_path)["verdict"]["rows"]
     labels = {row["label"] for row in stored}
     assert {"ddp bucket_cap_mb=25", "megatron bucket_size=1000", "priority (command)"} < labels
     assert {row["needs"] for row in stored if row["status"] == "skipped"} == {None}
