@@ -12,12 +12,12 @@ namespace mergewise {
 namespace {
 
 // The order is that of the table.
-enum class SentTypes { kOwn, kHalfWeights, kHalfGradients };
+enum class SentTypes { kAsInDdp, kHalfWeights, kHalfGradients };
 
 SentTypes sent_types(const ClusterEntry& entry, std::span<const CaseRecord> cases) {
   if (entry.is_hook || rounds_gradients(cases[entry.cases.front()]))
     return SentTypes::kHalfGradients;
-  return entry.half_weights ? SentTypes::kHalfWeights : SentTypes::kOwn;
+  return entry.half_weights ? SentTypes::kHalfWeights : SentTypes::kAsInDdp;
 }
 
 std::string heading_of(SentTypes types, int bytes) {
@@ -41,7 +41,7 @@ std::vector<EntryGroup> entry_groups(const ClusterRanking& ranking,
   for (std::size_t i = 0; i < ranking.entries.size(); ++i) {
     const ClusterEntry& entry = ranking.entries[i];
     const std::optional<int> bytes = entry.bytes_per_parameter;
-    const SentTypes types = bytes || !entry.place ? sent_types(entry, cases) : SentTypes::kOwn;
+    const SentTypes types = bytes || !entry.place ? sent_types(entry, cases) : SentTypes::kAsInDdp;
     EntryGroup& group = by_bytes[{types, -bytes.value_or(0)}];
     group.entries.push_back(i);
     if (bytes) group.heading = heading_of(types, *bytes);

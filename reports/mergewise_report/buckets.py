@@ -75,8 +75,6 @@ def bus_gbps(case: Case) -> float | None:
     ranks = _ranks(case)
     if not metrics.is_timed(case) or case.breakdown is None or ranks < 2:
         return None
-    if case.compression:
-        sent = case.compression.sent_bytes or case.compression.planned_sent_bytes
-    else:
-        sent = case.sent_bytes
+    compression = case.compression
+    sent = (compression.sent_bytes or compression.planned_sent_bytes) if compression else case.sent_bytes
     return ratio(8 * sent, case.breakdown.busy_ns) if sent else None

@@ -106,7 +106,7 @@ def _as_plan_file(plan: result_types.Plan) -> Plan:
 
 def _model_of(case: result_types.Case, result: Result) -> int:
     """Returns the latest method, up to the result's own, that changed how this case's times are modeled."""
-    # Since method 9, 16-bit gathers slow compute by their own bytes, and a cluster's ranking keeps the safer of two plans.
+    # Since method 9, 16-bit gathers slow compute by their own bytes, and a ranking keeps the safer of two plans.
     gathers_16_bits = case.strategy == "megatron" and case.gathered_dtype in ("bf16", "fp16")
     if result.method >= 9 and result.simulated and case.cluster and (gathers_16_bits or result.verdict.clusters):
         return 9
