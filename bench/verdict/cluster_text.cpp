@@ -171,7 +171,7 @@ class ClusterConclusion {
 
   [[nodiscard]] std::string keep_ddp() const {
     std::string text = "keep " + ranking_.baseline_name;
-    if (!ranking_.best_for_ddp) return text + ".";
+    if (!ranking_.best_for_ddp || ranking_.outcome == Outcome::kHardlyMatters) return text + ".";
     text += fmt::format(": no other buckets for DDP gain {:.0f} % under both assumptions.",
                         100 * kNotableGain);
     const ClusterEntry& best = ranking_.entries[*ranking_.best_for_ddp];

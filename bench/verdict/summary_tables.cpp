@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/verdict/summary_tables.hpp"
 
+#include "bench/core/size_list.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
@@ -269,7 +270,9 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
     const std::size_t first = strategy.cases.front();
     std::vector<std::string> remarks{
         needs_remark(strategy.needs, cases[first], verdict.rows[first])};
-    if (!verdict.rows[first].tuned.empty()) remarks.emplace_back("tuned");
+    // The strategy that tunes DDP's cap has that word in its name.
+    const auto& tuned = verdict.rows[first].tuned;
+    if (!tuned.empty() && !tuned.contains(kBucketCapMb)) remarks.emplace_back("tuned");
     std::erase(remarks, "");
     row.push_back(join(remarks));
   }
