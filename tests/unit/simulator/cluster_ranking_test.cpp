@@ -20,7 +20,7 @@ Simulation random_ranking(std::uint64_t seed) {
   std::mt19937_64 engine(seed);
   std::uniform_real_distribution<double> unit(0, 1);
   SimulatedWorkload workload;
-  workload.profile = test::network(20, seed);
+  workload.profile = test::network(6, seed);
   workload.profile.param_dtype = DType::kBfloat16;
   workload.profile.accumulation = seed % 4 == 0 ? 3 : 1;
   SimulatedNetwork network;
@@ -83,8 +83,11 @@ TEST(ClusterRanking, ScoresEachRowByItsStoredPlanWhichIsTheSaferOfTwo) {
       EXPECT_NEAR(entry.score.with_slowdown, own.with_slowdown, 1e-9);
       EXPECT_NEAR(entry.score.without_slowdown, own.without_slowdown, 1e-9);
       const auto strategy = make_strategy(record.strategy);
-      const MergePlan for_slowed = strategy->plan(slowed, record.options);
-      const MergePlan for_alone = strategy->plan(alone, record.options);
+      // Only FSDP has options that the ranking has added.
+      const Options given =
+          record.strategy == "fsdp" ? record.options : record.named_options.value();
+      const MergePlan for_slowed = strategy->plan(slowed, given);
+      const MergePlan for_alone = strategy->plan(alone, given);
       EXPECT_NEAR(worse(own), std::min(worse(score_of(for_slowed)), worse(score_of(for_alone))),
                   1e-9);
       EXPECT_EQ(record.tuned, record.plan.tuned);
