@@ -74,6 +74,11 @@ class Exported:
     def order(self):
         return [tensor["name"] for tensor in self.tensors]
 
+    @property
+    def used(self):
+        """The order of the tensors that get a gradient."""
+        return [tensor["name"] for tensor in self.tensors if not tensor.get("unused")]
+
     def times(self, key):
         return [tensor[key] for tensor in self.tensors]
 

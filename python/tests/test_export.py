@@ -104,13 +104,13 @@ def test_inputs_and_loss_can_be_the_users():
     both, _ = exported(*inputs)
     assert sorted(both.order) == ["left.bias", "left.weight", "right.bias", "right.weight"]
     left, _ = exported(*inputs, "--loss", "export_models:left_only")
-    assert left.order == ["left.bias", "left.weight"]
+    assert left.used == ["left.bias", "left.weight"]
 
 
 @pytest.mark.parametrize("kwargs", ['{"as_dict": true}', '{"as_dict": false}'])
 def test_a_loss_in_the_output_is_the_loss(kwargs):
     model, _ = toy("OwnLoss", "--kwargs", kwargs)
-    assert model.order == ["used.bias", "used.weight"]
+    assert model.used == ["used.bias", "used.weight"]
 
 
 @pytest.mark.parametrize("shape, classes", [([3], 3), ([2, 3], 3), ([2, 7, 4], 4), ([2, 3, 5, 6], 3)])
@@ -135,9 +135,9 @@ def test_a_gradient_that_comes_twice_counts_when_it_is_complete():
     assert "ready more than once a pass, the last time counts: second.bias, second.weight" in errors
 
 
-def test_a_parameter_that_the_backward_pass_gives_nothing_is_left_out():
+def test_a_parameter_that_the_backward_pass_gives_nothing_is_marked_as_unused():
     model, errors = toy("NoGradient")
-    assert model.order == ["used.bias", "used.weight"]
+    assert model.used == ["used.bias", "used.weight"] and "ignored" in model.order
     assert "(the loss does not depend on them): ignored" in errors
 
 

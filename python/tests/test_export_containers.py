@@ -56,7 +56,7 @@ def test_texts_that_were_not_padded_are_named():
 def test_the_loss_is_made_of_any_output_but_not_of_its_caches(kind):
     done = run("Returns", "tensors", "--kwargs", json.dumps({"kind": kind}))
     assert done.returncode == 0, done.stderr
-    assert read(done.stdout).order == ["used.weight"]
+    assert read(done.stdout).used == ["used.weight"]
 
 
 @pytest.mark.nightly
