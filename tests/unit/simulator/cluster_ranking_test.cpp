@@ -83,9 +83,8 @@ TEST(ClusterRanking, ScoresEachRowByItsStoredPlanWhichIsTheSaferOfTwo) {
       EXPECT_NEAR(entry.score.with_slowdown, own.with_slowdown, 1e-9);
       EXPECT_NEAR(entry.score.without_slowdown, own.without_slowdown, 1e-9);
       const auto strategy = make_strategy(record.strategy);
-      // Only FSDP has options that the ranking has added.
-      const Options given =
-          record.strategy == "fsdp" ? record.options : record.named_options.value();
+      // Given as an option, DDP's default cap would also cap its first bucket.
+      const Options given = record.strategy == "ddp" ? Options() : record.options;
       const MergePlan for_slowed = strategy->plan(slowed, given);
       const MergePlan for_alone = strategy->plan(alone, given);
       EXPECT_NEAR(worse(own), std::min(worse(score_of(for_slowed)), worse(score_of(for_alone))),
