@@ -72,9 +72,10 @@ def write(out: Path, root: Path) -> None:
     pages["docs/validation.md"] = _filled(root / "docs/validation.md", validation)
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
     if record := records.get("papers_ranking"):
-        papers_ranking.store(out, root)
-        ranking = f"{papers_ranking.steps_table(PROGRAM, root)}\n\n{machine_line(record)}"
+        launches = papers_ranking.measured_launches(out)
+        ranking = f"{papers_ranking.steps_table(PROGRAM, launches)}\n\n{machine_line(record)}"
         pages["README.md"] = _filled(root / "README.md", {"papers ranking": ranking})
+        papers_ranking.store(launches, root)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")

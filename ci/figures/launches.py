@@ -14,7 +14,7 @@ LAUNCHES = 3
 
 
 def measure(command: Sequence[object], directory: Path, record: Json) -> None:
-    """Leaves launch-N/result.json and launch-N/conditions.json in `directory`."""
+    """Leaves launch-N/result.json in `directory`. The record says whether any launch ran next to other work."""
     commit = json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"]
     check_kept_launches(directory, commit, record["machine"]["cpu"])
     for number in range(1, LAUNCHES + 1):
@@ -23,6 +23,9 @@ def measure(command: Sequence[object], directory: Path, record: Json) -> None:
             print(f"figures: keeping {launch}; remove it to measure it again", flush=True)
         else:
             _launch(command, launch, record["busy"])
+    conditions = [json.loads(file.read_text()) for file in sorted(directory.glob("launch-*/conditions.json"))]
+    record["busy"] = any(launch["busy"] for launch in conditions)
+    record["seconds"] = [launch["seconds"] for launch in conditions]
 
 
 def check_kept_launches(directory: Path, commit: str, cpu: str) -> None:

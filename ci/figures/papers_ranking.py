@@ -37,21 +37,24 @@ def measure(out: Path, record: Json) -> None:
     for file in sorted(directory.glob("launch-*/result.json")):
         if (trust := json.loads(file.read_text())["trust"])["level"] == "distrusted":
             raise RunRejected(f"{file.parent} was disturbed ({trust['text']}): remove it, and repeat this step")
-    conditions = [json.loads(file.read_text()) for file in sorted(directory.glob("launch-*/conditions.json"))]
-    record["busy"] = any(launch["busy"] for launch in conditions)
-    record["seconds"] = [launch["seconds"] for launch in conditions]
 
 
-def store(out: Path, root: Path) -> None:
-    """Copies the launches into the repository, without their timelines, which are most of their size."""
-    (root / STORED).mkdir(parents=True, exist_ok=True)
-    for file in sorted((out / "papers_ranking").glob("launch-*/result.json")):
-        result = without_this_machine(json.loads(file.read_text()))
+def measured_launches(out: Path) -> list[Json]:
+    """Returns the launches without their timelines, which are most of their size."""
+    files = sorted((out / "papers_ranking").glob("launch-*/result.json"))
+    results = [without_this_machine(json.loads(file.read_text())) for file in files]
+    for result in results:
         for case in result["cases"]:
             case.update(spans=[], predicted_spans=[])
+    return results
+
+
+def store(results: list[Json], root: Path) -> None:
+    (root / STORED).mkdir(parents=True, exist_ok=True)
+    for number, result in enumerate(results, 1):
         text = json.dumps(result, separators=(",", ":"))
         # Without a time stamp, the same launch gives the same file.
-        (root / STORED / f"{file.parent.name}.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
+        (root / STORED / f"launch-{number}.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
 
 
 def stored_launches(root: Path) -> list[Json]:
@@ -67,9 +70,8 @@ def _pooled_verdict(program: Path, results: list[Json]) -> Json:
         return dict(json.loads(output_of(program, "rank", directory, "--json", "--no-report"))["verdict"])
 
 
-def steps_table(program: Path, root: Path) -> str:
-    """Pools the stored launches into a table of strategies by models, and says how much the launches differ."""
-    results = stored_launches(root)
+def steps_table(program: Path, results: list[Json]) -> str:
+    """Pools the launches into a table of strategies by models, and says how much they differ."""
     verdict = _pooled_verdict(program, results)
     cells: dict[tuple[str, str], dict[str, str]] = {}
     for ranking in verdict["rankings"]:

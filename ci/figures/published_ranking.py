@@ -8,6 +8,7 @@ Usage: .venv/bin/python ci/figures/published_ranking.py CLONE    with a clone of
 import argparse
 import json
 import tempfile
+from functools import cache
 from pathlib import Path
 from statistics import median
 
@@ -31,6 +32,7 @@ GPUS_PER_NODE = 4
 CLUSTERS = [("10GbE with TCP/IP", 1), *((network, nodes) for network in NETWORKS for nodes in (2, 4, 8))]
 
 
+@cache
 def predicted_cases(model: str, network: str, nodes: int) -> dict[str, Json]:
     flags = f"{MODELS[model]} --gpu rtx2080ti --arithmetic fp32 --nodes {nodes} --gpus-per-node {GPUS_PER_NODE}"
     if nodes > 1:

@@ -26,7 +26,6 @@ def _pooled(directory: Path) -> Json:
     pooled = json.loads(output_of(PROGRAM, "rank", directory.resolve(), "--json", "--no-report"))
     files = [directory / name for name in pooled["results"]]
     launched = [json.loads(file.read_text())["cases"] for file in files]
-    conditions = [json.loads(file.with_name("conditions.json").read_text()) for file in files]
     cases = [case for launch in launched for case in launch]
     if any(case["status"] != "ok" or case["link"] for case in cases):
         raise RunRejected(f"{directory} needs whole launches on a real link: remove the others")
@@ -46,6 +45,4 @@ def _pooled(directory: Path) -> Json:
         "launches": len(launched),
         "errors": [abs(case["prediction_error"]) for case in cases],
         "disturbed": sum(bool(DISTURBED.intersection(case["flags"])) for case in cases),
-        "seconds": [launch["seconds"] for launch in conditions],
-        "busy": any(launch["busy"] for launch in conditions),
     }

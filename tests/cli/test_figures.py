@@ -87,8 +87,8 @@ def test_the_scores_with_compression_follow_from_the_jobs():
 
 def test_the_readmes_table_follows_from_the_stored_launches(program):
     shown, _, machine = generated("papers ranking", "README.md").rpartition("\n\n")
-    assert shown == papers_ranking.steps_table(program.path, ROOT).replace("\N{NO-BREAK SPACE}", " ")
     stored = papers_ranking.stored_launches(ROOT)
+    assert shown == papers_ranking.steps_table(program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
     assert len(stored) == launches.LAUNCHES and machine.endswith("idle.")
     assert all(result["environment"]["processor"]["model"] in machine for result in stored)
 
