@@ -46,15 +46,27 @@ def server_below_a_free_port():
     raise AssertionError("no two ports in a row are free")
 
 
+def assert_runs_beside_agent(program, config, out, port, **variables):
+    agents = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port), "TORCHELASTIC_USE_AGENT_STORE": "True"}
+    processes = [program.start("run", config, "--out", out, "--interface", "lo",
+                               RANK=str(rank), WORLD_SIZE="2", LOCAL_RANK=str(rank), **agents, **variables)
+                 for rank in range(2)]
+    outputs = [process.communicate(timeout=120) for process in processes]
+    assert [process.returncode for process in processes] == [0, 0], outputs
+
+
 def test_torchruns_agent_keeps_its_port(program, make_config, tmp_path):
+    config = make_config(ranks=[2], strategies=["single"])
+    with server_below_a_free_port() as agent:
+        assert_runs_beside_agent(program, config, tmp_path / "out", agent.getsockname()[1])
+
+
+def test_torchrun_on_one_host_does_not_need_the_port_after_its_agents(program, make_config, tmp_path):
+    config = make_config(ranks=[2], strategies=["single"])
     with server_below_a_free_port() as agent:
         port = agent.getsockname()[1]
-        agents = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port), "TORCHELASTIC_USE_AGENT_STORE": "True"}
-        processes = [program.start("run", make_config(ranks=[2], strategies=["single"]), "--out", tmp_path / "out",
-                                   "--interface", "lo", RANK=str(rank), WORLD_SIZE="2", LOCAL_RANK=str(rank), **agents)
-                     for rank in range(2)]
-        outputs = [process.communicate(timeout=120) for process in processes]
-    assert [process.returncode for process in processes] == [0, 0], outputs
+        with socket.create_server(("127.0.0.1", port + 1)):
+            assert_runs_beside_agent(program, config, tmp_path / "out", port, LOCAL_WORLD_SIZE="2")
 
 
 def test_a_launcher_without_a_meeting_place_is_told_so(program, make_config, tmp_path):

@@ -22,6 +22,8 @@ namespace {
 constexpr int kFirstPort = 20000;
 constexpr std::uint64_t kPorts = 8999;
 
+int port_of_key(std::uint64_t key) { return kFirstPort + static_cast<int>(key % kPorts); }
+
 int port_of_job(const RankIdentity& identity, const VariableLookup& environment) {
   const std::string job = job_of(identity, environment);
   const auto number = [&](const char* name) {
@@ -33,7 +35,7 @@ int port_of_job(const RankIdentity& identity, const VariableLookup& environment)
   const std::uint64_t key = job.starts_with("slurm-")
                                 ? number("SLURM_JOB_ID") * kStepsApart + number("SLURM_STEP_ID")
                                 : digest_of(job);
-  return kFirstPort + static_cast<int>(key % kPorts);
+  return port_of_key(key);
 }
 
 // Open MPI 4 lists its hosts as in "login,n[2:7-9,11]-ib@0(5)", its own first; 2 is the number of
@@ -88,7 +90,16 @@ std::vector<std::string> hosts_of_mpirun(const VariableLookup& environment) {
   return hosts;
 }
 
-Rendezvous at_master(const std::string& host, const std::string& port,
+// Returns our port if torchrun's agent listens on MASTER_PORT itself. On one host, the agent
+// usually got an ephemeral port, and any outgoing connection may hold the next one. Between hosts,
+// a firewall is set up for the next one.
+int port_beside_agent(int agents_port, const RankIdentity& identity,
+                      const VariableLookup& environment) {
+  const bool one_host = environment("LOCAL_WORLD_SIZE") == std::to_string(identity.size);
+  return one_host ? port_of_key(static_cast<std::uint64_t>(agents_port)) : agents_port + 1;
+}
+
+Rendezvous at_master(const std::string& host, const std::string& port, const RankIdentity& identity,
                      const VariableLookup& environment) {
   // PyTorch takes an IPv6 address without brackets.
   const bool bare = host.find(':') != std::string::npos && !host.starts_with('[');
@@ -99,8 +110,8 @@ Rendezvous at_master(const std::string& host, const std::string& port,
   }
   Rendezvous rendezvous =
       parse_rendezvous(fmt::format("tcp:{}:{}", bare ? "[" + host + "]" : host, port));
-  // This variable means that torchrun's agent listens on that port itself, so we use the next one.
-  if (environment("TORCHELASTIC_USE_AGENT_STORE") == "True") ++rendezvous.port;
+  const bool agent_listens = environment("TORCHELASTIC_USE_AGENT_STORE") == "True";
+  if (agent_listens) rendezvous.port = port_beside_agent(rendezvous.port, identity, environment);
   return rendezvous;
 }
 
@@ -111,12 +122,12 @@ std::optional<Rendezvous> default_rendezvous(
     const std::function<std::string(const std::string&)>& address_of) {
   const auto master = environment("MASTER_ADDR");
   const auto master_port = environment("MASTER_PORT");
-  if (master && master_port) return at_master(*master, *master_port, environment);
+  if (master && master_port) return at_master(*master, *master_port, identity, environment);
   const bool mpirun = mpirun_started_all_ranks(identity, environment);
   if (identity.size == 1 || (!mpirun && !srun_started_all_ranks(identity, environment)))
     return std::nullopt;
   const int port = port_of_job(identity, environment);
-  if (master) return at_master(*master, std::to_string(port), environment);
+  if (master) return at_master(*master, std::to_string(port), identity, environment);
   if (mpirun && environment("OMPI_COMM_WORLD_LOCAL_SIZE") == std::to_string(identity.size)) {
     const std::string directory =
         environment("PMIX_SERVER_TMPDIR").value_or(environment("TMPDIR").value_or("/tmp"));

@@ -12,7 +12,8 @@
 namespace mergewise {
 
 /// Returns the first of these that is known:
-/// - MASTER_ADDR, at MASTER_PORT or else at a port that follows from the job;
+/// - MASTER_ADDR, at MASTER_PORT or else at a port that follows from the job. If torchrun's agent
+///   listens on MASTER_PORT, the port follows from that one;
 /// - under mpirun on one host, a file in its temporary directory;
 /// - under mpirun on several, the first node of the Slurm job around it, mpirun's own host, and
 ///   the first other one where Open MPI names it;

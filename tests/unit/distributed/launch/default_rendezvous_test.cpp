@@ -132,6 +132,28 @@ TEST(DefaultRendezvous, UnderMpirunOnOneHostIsItsDirectory) {
       "/its");
 }
 
+Variables torchrun(int agents_port, int ranks_on_this_host) {
+  return {{"RANK", "1"},
+          {"WORLD_SIZE", "4"},
+          {"LOCAL_WORLD_SIZE", std::to_string(ranks_on_this_host)},
+          {"MASTER_ADDR", "n1"},
+          {"MASTER_PORT", std::to_string(agents_port)},
+          {"TORCHELASTIC_USE_AGENT_STORE", "True"}};
+}
+
+TEST(DefaultRendezvous, UnderTorchrunOnSeveralHostsIsThePortAfterItsAgents) {
+  EXPECT_EQ(place(torchrun(29500, 2)).port, 29501);
+}
+
+TEST(DefaultRendezvous, UnderTorchrunOnOneHostIsNeitherEphemeralNorItsAgents) {
+  for (int agents_port = 1024; agents_port <= 65535; agents_port += 97) {
+    const int port = place(torchrun(agents_port, 4)).port;
+    ASSERT_THAT(port, testing::AllOf(testing::Ge(20000), testing::Lt(29000)));
+    ASSERT_NE(port, agents_port);
+  }
+  EXPECT_NE(place(torchrun(29500, 4)).port, place(torchrun(29501, 4)).port);
+}
+
 TEST(DefaultRendezvous, MasterAddrBeatsTheLauncher) {
   const Variables named = over({{"MASTER_ADDR", "worker-0"}}, mpirun());
   EXPECT_EQ(place(named).host, "worker-0");
