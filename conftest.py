@@ -44,7 +44,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 def pytest_itemcollected(item: pytest.Item) -> None:
     marks = {mark.name for mark in item.iter_markers()}
     if "nightly" not in marks:
-        first = any(map(item.path.is_relative_to, FIRST_TIER)) and not marks & {"slow", "extended"}
+        first = any(map(item.path.is_relative_to, FIRST_TIER)) and not marks & {"slow", "gated", "extended"}
         item.add_marker("first_tier" if first else "second_tier")
 
 

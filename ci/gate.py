@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks ci/gate.toml, and prints the listed tests that the first tier does not run, one on each line.
+"""Checks ci/gate.toml, and prints the listed tests that .ci/run would not run otherwise, one on each line.
 
 Usage: .venv/bin/python ci/gate.py, after ci/build.sh. It exits with 1 if a command or a public Python function has no
 test in the list, or if a listed test does not exist.
@@ -22,7 +22,7 @@ Listing = Mapping[str, Mapping[str, list[str]]]
 
 
 class Tier(Enum):
-    FIRST = auto()
+    FIRST = auto()  # This includes the tests marked `gated`, which .ci/run selects by that marker.
     SECOND = auto()
     NIGHTLY = auto()
 

@@ -3,7 +3,7 @@
 # Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
 # Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
 #        ci/test.sh extended     the second tier: slow gpu integration asan tsan headers
-#        ci/test.sh sample       the tests of the second tier that ci/gate.toml lists for .ci/run
+#        ci/test.sh sample       the second tier's tests for .ci/run: those in ci/gate.toml, and those marked gated
 #        ci/test.sh changed [BASE]  those that the changes since BASE concern (ci/changed.py)
 #        ci/test.sh nightly      the long runs, other toolchains and the portable wheel; ci/README.md lists its parts
 #        ci/test.sh all          all three tiers
@@ -44,6 +44,8 @@ pytest=(.venv/bin/python -m pytest -c pytest.ini -q -rfEs)
 # stays in one worker, which shares its fixtures.
 overlapped=(-n 4 --dist loadfile)
 not_nightly=(-m 'not nightly')
+# The marker `gated` stands on whole files, and a test's own marker overrides it.
+gated='gated and not (slow or extended or nightly)'
 pytest_verdict='(passed|failed|error|skipped).* in '
 ctest_verdict='% tests passed'
 logs=$background_logs/runners
@@ -159,11 +161,12 @@ sample_part() {
   fi
   mapfile -t tests <<<"$listed"
   OMP_NUM_THREADS=1 python_tests sample -n 2 --dist loadfile "${tests[@]}"
+  python_tests sample -m "$gated" "${overlapped[@]}" tests/{cli,tracking} {python,reports}/tests
 }
 slow_part() {
   built slow ci/build.sh release mergewise micro_planners || return
   if selects_cpp slow; then background slow.build ci/build.sh release slow_tests; fi
-  selected_python_tests slow -m 'slow and not extended and not nightly' "${overlapped[@]}" \
+  selected_python_tests slow -m '(slow or gated) and not extended and not nightly' "${overlapped[@]}" \
     tests/{cli,tracking} {python,reports}/tests
   if selects_cpp slow && built slow await slow.build; then cpp_tests slow release-slow; fi
 }
@@ -233,10 +236,10 @@ asan_commands() { # PART PYTEST_ARGUMENT...
   built "$1" ci/build.sh asan mergewise || return
   asan_python_tests "$@" tests/cli --ignore-glob='*/test_diagnose*'
 }
-# Under ASan the first tier takes over an hour of CPU time, so two parts divide its files by their names.
-asan_first_tier() { asan_commands "$1" -m first_tier -n "$jobs" --dist loadfile --ignore-glob="tests/cli/test_$2*"; }
-asan_cli_part() { asan_first_tier asan_cli '[!a-m]'; }
-asan_cli_rest_part() { asan_first_tier asan_cli_rest '[a-m]'; }
+# Under ASan these tests take over an hour of CPU time, so two parts divide their files by name.
+asan_half() { asan_commands "$1" -m "first_tier or ($gated)" -n "$jobs" --dist loadfile --ignore-glob="tests/cli/test_$2*"; }
+asan_cli_part() { asan_half asan_cli '[!a-m]'; }
+asan_cli_rest_part() { asan_half asan_cli_rest '[a-m]'; }
 asan_slow_part() { asan_commands asan_slow -m 'slow and not extended and not nightly' -n "$jobs" --dist loadfile; }
 asan_extended_part() { asan_commands asan_extended -m 'extended and not nightly'; }
 asan_diagnose_part() {

@@ -180,6 +180,25 @@ printf '[%s]' "${{@: -2}}"; echo ' passed in 1s'""")
     assert done.returncode == status and summary(done)[0] == ["sample", line]
 
 
+@pytest.mark.parametrize("part, expected", [("cpu", []), ("sample", ["test_short"]), ("slow", ["test_long", "test_short"])])
+def test_a_gated_file_leaves_the_first_tier_but_not_the_gate(stubbed, part, expected):
+    stubbed.write(".venv/bin/python", f"""{RUNNER}[ $1 = ci/gate.py ] && exec echo tests/cli/test_first.py
+exec "{sys.executable}" "$@"\n""")
+    for name in ("pytest.ini", "conftest.py"):
+        stubbed.write(name, (SOURCE / name).read_text())
+    for directory in ("tests/cli", "tests/tracking", "python/tests", "reports/tests"):
+        stubbed.write(f"{directory}/test_first.py", "def test_first(): pass\n")
+    stubbed.write("tests/cli/test_gated.py", """import pytest
+pytestmark = pytest.mark.gated
+def test_short(): assert 1 == 2
+@pytest.mark.slow
+def test_long(): assert 1 == 2
+@pytest.mark.nightly
+def test_exhaustive(): assert 1 == 2
+""")
+    assert sorted(re.findall(r"FAILED \S+::(\w+)", run_tests(stubbed, part).stdout)) == expected
+
+
 def test_changed_runs_the_second_tier_of_the_selected_files_and_nothing_else(stubbed):
     stubbed.write(".venv/bin/python", f'{RUNNER}exec "{sys.executable}" "$@"\n')
     for name in ("pytest.ini", "conftest.py"):

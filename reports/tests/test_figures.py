@@ -8,6 +8,8 @@ from matplotlib.figure import Figure
 from mergewise_report import metrics
 from mergewise_report.figures import bars, canvas, fit, labels, prediction, samples, scaling, timeline
 
+pytestmark = pytest.mark.gated
+
 MODULES = {
     "bars": bars,
     "labels": labels,

@@ -13,6 +13,8 @@ import sample_results
 from mergewise_report import page
 from mergewise_report.units import NBSP
 
+pytestmark = pytest.mark.gated
+
 
 class _Outline(HTMLParser):
     """Elements, ids and visible text; checks that tags are balanced."""

@@ -10,6 +10,8 @@ from test_page import _Outline, without_our_script, words_of
 from mergewise_report import cli, page
 from mergewise_report.prediction_error import errors_of
 
+pytestmark = pytest.mark.gated
+
 
 @pytest.fixture(scope="module")
 def small():

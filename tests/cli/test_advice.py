@@ -12,6 +12,8 @@ import pytest
 from mergewise_report.advice_view import advice_html
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 GPUS = ["t4", "l4", "a10", "l40s", "rtx3090", "rtx4090", "rtx5090", "v100", "a100", "h100", "h200", "b200"]
 SETTABLE = "wfbp,single,ddp,mg_wfbp,tuned,optimal"
 SIMPLER_BUCKETS = 0.98**2  # A cap must save 2 %, and a list 2 % more.

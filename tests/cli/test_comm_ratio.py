@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 FEW = {"block": 1, "max": 2}
 LINK = {"a_us": 2000, "gbps": 10}
 

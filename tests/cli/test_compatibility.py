@@ -14,6 +14,8 @@ import pytest
 from page_text import page_of
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 GOLDEN = ROOT / "tests/golden/old_results/d3b4bf1"
 OLD = result_of(GOLDEN)
 RESULTS = ROOT / "tests/golden/old_results"

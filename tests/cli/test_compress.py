@@ -6,6 +6,8 @@ import json
 import pytest
 from processes import result_of
 
+pytestmark = pytest.mark.gated
+
 STRATEGIES = ["wfbp", "single", "omgs", "mergecomp", "optimal"]
 GATHERED = {"topk", "dgc", "qsgd", "signsgd", "ef_signsgd", "onebit", "signum", "terngrad"}
 TWO_ROUNDS = {"int8", "int4"}

@@ -10,6 +10,8 @@ import pytest
 from page_text import page_of
 from processes import result_of
 
+pytestmark = pytest.mark.gated
+
 
 def models(make_config: Any, count: int, backward_ms: float) -> list[dict[str, str]]:
     for index in range(count):

@@ -10,6 +10,8 @@ import pytest
 from plans_with_norm import plan_with_norm
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 FEW = {"block": 1, "max": 2}
 JOB = ("--model", "resnet50", "--batch", 64, "--gpu", "v100", "--nodes", 2, "--network-gbps", 4)
 

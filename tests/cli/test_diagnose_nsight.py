@@ -20,6 +20,8 @@ from parallel_traces import Mesh
 from processes import ROOT
 from simulated_traces import MIB, Job
 
+pytestmark = pytest.mark.gated
+
 SCHEMA = json.loads((ROOT / "docs/schema/diagnosis.schema.json").read_text())
 KERNELS = "CUPTI_ACTIVITY_KIND_KERNEL"
 

@@ -23,6 +23,8 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 from guide_pages import examples_of  # noqa: E402
 from tutorial_page import excerpt_of  # noqa: E402
 
+pytestmark = pytest.mark.gated
+
 
 @pytest.fixture
 def diagnose(program: Any, tmp_path: Path) -> Diagnose:

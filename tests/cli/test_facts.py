@@ -13,6 +13,8 @@ from mergewise_report.older_builds.facts import facts_of
 from page_text import page_of
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 RULE = ("--strategy-command", f"mine={sys.executable} rule.py")
 STEERING = ("NCCL_TOPO_FILE", "NCCL_GRAPH_FILE", "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE")
 

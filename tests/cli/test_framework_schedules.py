@@ -8,6 +8,8 @@ import pytest
 from processes import result_of
 from schemas import validator
 
+pytestmark = pytest.mark.gated
+
 JOB = ("--model", "resnet50", "--batch", 64, "--gpu", "v100", "--nodes", 2, "--gpus-per-node", 1, "--network-gbps", 4)
 ZERO = ("--strategy", "deepspeed", "--option", "reduce_bucket_size=5450000")
 NOTE = "ZeRO's waits and its all-gather are left out"

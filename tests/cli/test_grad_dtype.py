@@ -11,6 +11,8 @@ import pytest
 from processes import ROOT, result_of
 from strategy_ids import REPLAYABLE
 
+pytestmark = pytest.mark.gated
+
 # Odd numbers of elements, so that groups begin at addresses where no float could.
 ELEMENTS = [1001, 1, 0, 7, 5003]
 ONCE = {"block": 1, "max": 1}

@@ -25,6 +25,8 @@ from mergewise_report import cli as report_cli  # noqa: E402
 from mergewise_track import ab_command  # noqa: E402
 from mergewise_track import cli as track_cli  # noqa: E402
 
+pytestmark = pytest.mark.gated
+
 GROUPS = {
     "Benchmark a machine or cluster": "run selftest check list",
     "Report the results": "report rank",

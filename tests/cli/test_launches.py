@@ -12,6 +12,8 @@ import pytest
 from page_text import page_of
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 STUDENT_2 = 4.302653  # This is Student's t for a 95 % interval with two degrees of freedom.
 
 

@@ -12,6 +12,8 @@ import pytest
 from page_text import page_of
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 OLD = ROOT / "tests/golden/old_results/66fd6398"
 
 

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.gated
+
 TINY = Path(__file__).resolve().parents[2] / "configs/models/tiny.yaml"
 BERT = "--model bert_base --batch 32 --gpu a100"
 TWO_NODES = f"{BERT} --nodes 2 --gpus-per-node 4"

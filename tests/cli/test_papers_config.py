@@ -8,6 +8,8 @@ import pytest
 from page_text import page_of
 from processes import result_of
 
+pytestmark = pytest.mark.gated
+
 PAPERS = {"mg_wfbp", "omgs", "mergecomp"}
 
 

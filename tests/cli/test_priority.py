@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 FEW = {"block": 1, "max": 2}
 JOB = ("--model", "resnet50", "--batch", 32, "--cluster", "ethernet_10g", "--ranks", 16)
 MODELS = ("resnet50", "inception_v3", "densenet121", "bert_base")

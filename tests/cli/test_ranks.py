@@ -10,6 +10,8 @@ import pytest
 
 from processes import end, kill_a_rank, lines_until, ranks_of, result_of, wait_for_a_block, wait_until
 
+pytestmark = pytest.mark.gated
+
 
 def start_ranks(program, config, out, ranks, *arguments, world_size=None):
     """One process per rank as a launcher would start them."""

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 FEW = {"block": 1, "max": 2}
 
 

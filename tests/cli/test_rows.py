@@ -17,6 +17,8 @@ from mergewise_report.export import csv_export
 from page_text import page_of
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 OLD = ROOT / "tests/golden/old_results"
 LABELS = ["ddp", "ddp bucket_cap_mb=0.25", "ddp bucket_cap_mb=0.5", "dear", "deferred_gather"]
 SIMULATION = ("simulate", "--model", "resnet18", "--batch", 64, "--gpu", "v100", "--nodes", 2, "--network-gbps", 10)

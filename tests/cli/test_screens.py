@@ -15,6 +15,8 @@ sys.path.insert(0, str(ROOT / "ci"))
 
 import screens  # noqa: E402
 
+pytestmark = pytest.mark.gated
+
 CODE = re.compile(r"(DistributedDataParallel|compress_gradients|defer_updates)\(|bucket_cap_mb_list=")
 SLOW_LINK = {"a_us": 5000, "gbps": 0.05}
 

@@ -12,6 +12,8 @@ from page_text import page_of
 from processes import ROOT, result_of
 from schemas import validator
 
+pytestmark = pytest.mark.gated
+
 GIB = 2**30
 LLAMA = {"model": "llama_3_8b", "batch": 1, "sequence_length": 2048}
 NODES = ("--gpu", "h100", "--nodes", 4, "--gpus-per-node", 8, "--network-gbps", 100)

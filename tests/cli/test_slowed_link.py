@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from processes import result_of
 
+pytestmark = pytest.mark.gated
+
 TENSORS = [(400_000, 0.5), (4000, 0.2), (400_000, 1.0)]
 SLOWED = {
     "min_backward": "40ms",

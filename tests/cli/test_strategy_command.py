@@ -12,6 +12,8 @@ import pytest
 from processes import ROOT, result_of, wait_until
 from schemas import validator
 
+pytestmark = pytest.mark.gated
+
 JOB = ["--model", "resnet50", "--cluster", "ethernet_10g", "--ranks", 8]
 EXAMPLE = ["--strategy-command", f"mine={sys.executable} {ROOT}/examples/my_rule.py"]
 

@@ -6,6 +6,8 @@ import json
 import pytest
 from processes import result_of
 
+pytestmark = pytest.mark.gated
+
 OF_SIMULATE = {"clusters": ["ethernet_10g"], "simulated_ranks": [16]}
 LINE = {"model": "linear", "a_ns": 1000, "b_ns_per_byte": 0.5}
 # With these options a rank stops after the last check of its config, before it measures or connects.

@@ -11,6 +11,8 @@ import pytest
 from page_text import page_of
 from processes import ROOT, result_of
 
+pytestmark = pytest.mark.gated
+
 JOB = ("--ranks", 2, "--link", "100,2", "--samples", 2)
 SIMULATED = ("simulate", "--model", "resnet50", "--batch", 32, "--cluster", "ethernet_10g", "--ranks", 8)
 

@@ -12,6 +12,8 @@ from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.results import load
 from processes import ROOT
 
+pytestmark = pytest.mark.gated
+
 MIB = 2**20
 CAPS = {"ddp": {"cap_bytes": ["1MiB", "4MiB", "25MiB", "100MiB"]}}
 

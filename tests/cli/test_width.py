@@ -9,6 +9,8 @@ import pytest
 from processes import ROOT
 from terminals import in_terminal
 
+pytestmark = pytest.mark.gated
+
 LLAMA = "--model llama_3_8b --cluster h100_nvlink --ranks 64"
 RESNET = "--model resnet50 --batch 64 --cluster ethernet_10g --ranks 2"
 PATH_LINE = re.compile(r"(Result|Trace|Older|Report|Caps): |To change one, copy ")

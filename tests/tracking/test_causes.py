@@ -15,6 +15,8 @@ from mergewise_track.readers.files import read_side
 from mergewise_track.readers.mergewise_details import Compressor, Cost, Profile, costs_of
 from samples import ROOT, google, name, result, results, side
 
+pytestmark = pytest.mark.gated
+
 ASPECTS = ["plan", "layer times", "calibrated costs", "software and hosts"]
 
 

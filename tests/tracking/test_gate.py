@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from samples import ROOT
 
+pytestmark = pytest.mark.gated
+
 
 def test_plans_and_predictions_are_the_accepted_ones():
     done = subprocess.run([ROOT / "ci/exact.sh"], capture_output=True, text=True, check=False)

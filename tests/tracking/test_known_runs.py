@@ -10,6 +10,8 @@ import pytest
 from mergewise_track.history import store
 from samples import hyperfine, name, run_result
 
+pytestmark = pytest.mark.gated
+
 BOTH = {"ddp": 1, "wfbp": 1}
 
 

@@ -12,6 +12,8 @@ from mergewise_track.history import baselines
 from msgspec import structs
 from planted_losses import JOBS, PARTS, THRESHOLD, Site, checked, compared, document, history_of
 
+pytestmark = pytest.mark.gated
+
 
 def both(old, new):
     """Returns the outcome of `compare`, and that of `history check` on the third night."""
