@@ -12,6 +12,8 @@ pytestmark = pytest.mark.gated
 
 FEW = {"block": 1, "max": 2}
 LINK = {"a_us": 2000, "gbps": 10}
+# A proposed ratio holds for the same network, so its link must be slower than a busy machine's own delays.
+SLOW_LINK = LINK | {"a_us": 10_000}
 
 
 @pytest.fixture(autouse=True)
@@ -85,8 +87,7 @@ def proposal_of(done):
 
 @pytest.mark.parametrize("ranks", [[1], [1, 2]])
 def test_a_run_of_only_unreachable_ratios_fails_and_names_a_command_that_works(program, with_ratio, ranks):
-    # The proposal holds for the same network, so the link must be slower than a busy machine's own delays.
-    config = with_ratio(1000 if 2 in ranks else 1, ranks=ranks, link=LINK | {"a_us": 10_000})
+    config = with_ratio(1000 if 2 in ranks else 1, ranks=ranks, link=SLOW_LINK)
     assert program.json("run", config, "--dry-run", "--json")["cases"] == 0
     command = proposal_of(program.run("run", config, "--resume"))
     assert result_of(Path("out/small"))["trust"]["level"] == "distrusted"
@@ -95,7 +96,8 @@ def test_a_run_of_only_unreachable_ratios_fails_and_names_a_command_that_works(p
 
 @pytest.mark.parametrize("simulated", [False, True])
 def test_an_older_result_is_kept_but_not_shown_as_the_new_one(program, with_ratio, simulated):
-    command = simulation([{"model": "resnet50", "comm_ratio": 1}]) if simulated else ("run", with_ratio(1))
+    config = with_ratio(1, link=SLOW_LINK)
+    command = simulation([{"model": "resnet50", "comm_ratio": 1}]) if simulated else ("run", config)
     assert program.run(*command, "-o", "out", "--no-report").returncode == 0
     older = Path("out/result.json").read_bytes()
     done = program.run(*command, "-o", "out", "--comm-ratio", "900,1000")
