@@ -276,7 +276,7 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
           {"memory_bytes", run.memory},
           {"longest_ns", or_null(run.longest_ns)},
           {"needed_ns", or_null(run.needed_ns)},
-          {"search_ns", run.needed_ns ? nlohmann::json(run.search_ns) : nullptr},
+          {"search_ns", run.needed_ns ? nlohmann::json(run.search_ns) : nlohmann::json()},
           {"fitting_cases", or_null(run.fitting_cases)},
           {"simulated_compute_ns", or_null(run.compute_ns)}};
 }
