@@ -5,15 +5,32 @@
 #include "bench/strategies/size_rule.hpp"
 
 #include <algorithm>
+#include <variant>
 
 namespace mergewise {
+namespace {
+
+// The model knows only the mean time for which a collective queues on a GPU. One that is issued
+// together with a layer can wait for all of that layer, which is about twice as long. Without this
+// margin, many small buckets win by a predicted gain that is far below their error.
+Nanoseconds queueing_margin(const TimeModel& model, const MergePlan& plan) {
+  const auto is_issued_with_a_layer = [](const Group& bucket) {
+    const auto* release = std::get_if<BeforeForward>(&bucket.release);
+    return release != nullptr && release->issued_with.has_value();
+  };
+  const auto count = std::ranges::count_if(plan.groups, is_issued_with_a_layer);
+  return model.bucket_queueing() * static_cast<double>(count);
+}
+
+}  // namespace
 
 std::vector<SizeRange> fastest_sizes(const TimeModel& model, const SizedPlanner& planner,
                                      std::int64_t first, double step, std::size_t count) {
   std::vector<SizeRange> best;
   for (std::int64_t size = first;;) {
     const SizedPlan sized = planner(size);
-    const SizeRange tried{size, sized.next_size, predict_iteration(model, sized.plan)};
+    const Nanoseconds predicted = predict_iteration(model, sized.plan);
+    const SizeRange tried{size, sized.next_size, predicted + queueing_margin(model, sized.plan)};
     best.insert(std::ranges::lower_bound(best, tried.iteration_ns, {}, &SizeRange::iteration_ns),
                 tried);
     if (best.size() > count) best.pop_back();

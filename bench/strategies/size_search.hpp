@@ -24,7 +24,8 @@ struct SizedPlan {
 };
 using SizedPlanner = std::function<SizedPlan(std::int64_t size)>;
 
-/// All sizes from `size` to below `next_size` give this predicted time.
+/// All sizes from `size` to below `next_size` give this predicted time. It has a margin for each
+/// collective that is issued together with a forward layer, if collectives queue behind layers.
 struct SizeRange {
   std::int64_t size = 0;
   std::optional<std::int64_t> next_size;

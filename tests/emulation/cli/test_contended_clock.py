@@ -173,10 +173,9 @@ def sweep_of(entry):
     ("gpu", "model"),
     [
         ("h100", "resnet50"),
-        *(
-            pytest.param(*job, marks=pytest.mark.nightly)
-            for job in [("h100", "bert_base"), ("t4", "resnet50"), ("t4", "bert_base")]
-        ),
+        ("h100", "bert_base"),
+        pytest.param("t4", "resnet50", marks=pytest.mark.nightly),
+        pytest.param("t4", "bert_base", marks=pytest.mark.nightly),
     ],
 )
 def test_a_tuned_strategy_is_near_the_best_of_a_measured_sweep(run, machine, gpu, model):
