@@ -206,6 +206,7 @@ def test_a_framework_gets_the_switches_that_it_has_keys_for(diagnose: Diagnose) 
         "reshard_after_forward=False",
         "sync_each_batch=False",
     ]
+    assert "stale weights" in found["code"]
     assert "In plain PyTorch" in " ".join(found["advice"]) and "ZeRO-1" in found["advice"][found["code_after"]]
 
 

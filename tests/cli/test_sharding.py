@@ -17,6 +17,7 @@ pytestmark = pytest.mark.gated
 GIB = 2**30
 LLAMA = {"model": "llama_3_8b", "batch": 1, "sequence_length": 2048}
 NODES = ("--gpu", "h100", "--nodes", 4, "--gpus-per-node", 8, "--network-gbps", 100)
+STALE_WEIGHTS = "Do not evaluate between `backward()` and `optimizer.step()`"
 
 
 @pytest.fixture
@@ -267,6 +268,15 @@ def test_a_model_off_the_list_gets_a_table_and_warnings(simulate, tmp_path, fram
     table, page = advice["fsdp_settings"], page_of(tmp_path / "out/result.json")
     assert all(said in text and said in page for said in (*table["warnings"], *(row[1] for row in table["rows"])))
     assert re.search("Tied weights.*initial weights.*all micro-batches must use the same parameters", text)
+    assert STALE_WEIGHTS in text
+
+
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_the_code_comes_with_a_warning_of_stale_weights(simulate, framework):
+    result = simulate(
+        "--model", "llama_3_8b", "--sequence-length", 2048, "--accumulation", 4, *NODES, "--framework", framework
+    )
+    assert advice_of(result)["code"] and STALE_WEIGHTS in result["text"]
 
 
 @pytest.mark.parametrize("framework", FRAMEWORKS)

@@ -282,6 +282,7 @@ std::vector<std::string> fsdp_code_notes(const ShardedModel& model, Framework fr
                           framework == Framework::kAccelerate ? "accelerator.save_state"
                                                               : "trainer.save_checkpoint"));
   }
+  notes.emplace_back(kNoEvaluationInsideStep);
   if (!model.has_lora) return notes;
   notes.emplace_back(
       "The code is not tested with `modules_to_save`, so leave that out of your LoraConfig.");

@@ -113,7 +113,8 @@ FsdpSettingsTable fsdp_settings(const Profile& profile, const Sharding& sharding
       "FSDP does not broadcast the initial weights as DDP does, so make them equal on all ranks.",
       fmt::format("{} Otherwise FSDP mixes up gradients or hangs, as with idle experts, "
                   "alternating heads or layer drop.",
-                  kSameParameters)};
+                  kSameParameters),
+      kNoEvaluationInsideStep};
   if (has_16_bit_weights) {
     table.warnings.push_back(
         fmt::format("Batch norms raise an error without the cast of their statistics. It keeps "
@@ -138,6 +139,7 @@ std::string fsdp_change_code(const Sharding& from, const Sharding& to, Framework
     lines.push_back("policy = " + policy_call(to));
   }
   if (to.reshard_after_forward != from.reshard_after_forward) {
+    lines.push_back(fmt::format("# {}", kNoEvaluationInsideStep));
     if (has_keys) lines.emplace_back(is_trainer ? "# In fsdp_config:" : "# In the FSDP plugin:");
     lines.emplace_back(has_keys ? "reshard_after_forward=False"
                                 : "model.set_reshard_after_forward(False)");
