@@ -22,6 +22,12 @@ std::optional<std::size_t> safest(const ClusterRanking& ranking, const Predicate
   return best;
 }
 
+// Both scores can be gains although each job loses under one of the assumptions.
+bool gains_only_in_the_mean(const ClusterEntry& entry) {
+  const auto gains = [](const ChangePair& change) { return worse_of(change) < 0; };
+  return gains(entry.score) && std::ranges::none_of(entry.changes, gains);
+}
+
 }  // namespace
 
 std::optional<double> single_cap_mb(const CaseRecord& record) {
@@ -38,7 +44,7 @@ void choose_settings(ClusterRanking& ranking, std::span<const CaseRecord> cases)
     return cases[index].options.is_word(kFindUnused, "true");
   });
   const auto suits_ddp = [&](const ClusterEntry& entry) {
-    return entry.needs == PlanNeeds::kDdp &&
+    return entry.needs == PlanNeeds::kDdp && !gains_only_in_the_mean(entry) &&
            (!finds_unused || cases[entry.cases.front()].strategy == kDdpBaseline);
   };
   const auto has_one_cap = [&](const ClusterEntry& entry) {
