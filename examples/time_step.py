@@ -6,6 +6,7 @@ without compression. Collectives that carry no gradients or weights still run in
 of SyncBatchNorm or of FSDP's gradient clipping. FSDP1 and DeepSpeed are not supported.
 """
 
+import os
 import sys
 import time
 from collections.abc import Callable
@@ -59,4 +60,7 @@ def time_step(model: Any, step: Step) -> None:
     if dist.get_rank() == 0:
         print(f"--step-ms {step_ms:.1f} --compute-ms {compute_ms:.1f}")
     dist.destroy_process_group()
-    sys.exit()  # The weights are now wrong, so the training must not continue.
+    sys.stdout.flush()
+    # The weights are now wrong, so nothing may train or save them, not even a `finally` block. And a normal exit aborts
+    # if one of Gloo's threads is still freeing the tensors of the last collective.
+    os._exit(0)

@@ -52,8 +52,10 @@ def step():
     Path(f"{rank}.json").write_text(json.dumps(steps))
 
 
-time_step(model, step)
-print("The training continued.")
+try:
+    time_step(model, step)
+finally:
+    print("The training continued, or saved its weights.")
 """
 
 
