@@ -17,7 +17,7 @@ pytestmark = pytest.mark.gated
 GIB = 2**30
 LLAMA = {"model": "llama_3_8b", "batch": 1, "sequence_length": 2048}
 NODES = ("--gpu", "h100", "--nodes", 4, "--gpus-per-node", 8, "--network-gbps", 100)
-STALE_WEIGHTS = "Do not evaluate between `backward()` and `optimizer.step()`"
+STALE_WEIGHTS = "Do not evaluate between the backward pass and the optimizer step"
 
 
 @pytest.fixture
@@ -276,7 +276,7 @@ def test_the_code_comes_with_a_warning_of_stale_weights(simulate, framework):
     result = simulate(
         "--model", "llama_3_8b", "--sequence-length", 2048, "--accumulation", 4, *NODES, "--framework", framework
     )
-    assert advice_of(result)["code"] and STALE_WEIGHTS in result["text"]
+    assert f"# {STALE_WEIGHTS}" in advice_of(result)["code"] and STALE_WEIGHTS in result["text"]
 
 
 @pytest.mark.parametrize("framework", FRAMEWORKS)

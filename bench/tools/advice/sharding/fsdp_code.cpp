@@ -33,6 +33,9 @@ std::string indented_code(const std::string& code, std::size_t blanks) {
   return text;
 }
 
+// As a comment, the warning stays with the pasted loop, to which an evaluation is added later.
+std::string evaluation_warning() { return fmt::format("# {}\n", kNoEvaluationInsideStep); }
+
 // All functions return whole lines.
 class FsdpScript {
  public:
@@ -126,17 +129,17 @@ for unit in [*{}.{}, model]:
     if (scales_loss()) code += "scaler = torch.amp.GradScaler(\"cuda\")\n";
     std::string loss = accumulates ? "(model(**batch).loss / len(step))" : "model(**batch).loss";
     if (scales_loss()) loss = accumulates ? "scaler.scale" + loss : "scaler.scale(" + loss + ")";
+    code += "\n" + evaluation_warning();
     if (accumulates) {
       std::vector<std::string> lines = micro_batch_calls(sharding_, "index == len(step)");
       lines.push_back(loss + ".backward()");
-      code += fmt::format(R"(
-batches = iter(loader)
+      code += fmt::format(R"(batches = iter(loader)
 while step := list(itertools.islice(batches, {})):
     for index, batch in enumerate(step, 1):
 {})",
                           micro_batches_, indented_code(join(lines, "\n"), 8));
     } else {
-      code += fmt::format("\nfor batch in loader:\n    {}.backward()\n", loss);
+      code += fmt::format("for batch in loader:\n    {}.backward()\n", loss);
     }
     code += scales_loss() ? "    scaler.step(optimizer)\n    scaler.update()\n"
                           : "    optimizer.step()\n";
@@ -165,14 +168,15 @@ while step := list(itertools.islice(batches, {})):
         R"({}{}from transformers import Trainer, TrainingArguments
 
 {}{}trainer = Trainer(model=model, args=args, train_dataset=dataset)
-{}trainer.train()
+{}{}trainer.train()
 )",
         sharding_.replicas > 1 ? "from accelerate import ParallelismConfig\n" : "",
         compresses() ? "from mergewise_torch.callbacks.trainer import CompressCallback\n" : "",
         kKeepArguments, python_call("args = TrainingArguments", arguments),
         compresses() ? fmt::format("trainer.add_callback(CompressCallback(trainer, \"{}\"))\n",
                                    sharding_.compressor)
-                     : "");
+                     : "",
+        evaluation_warning());
   }
 
   [[nodiscard]] std::string accelerate() const {
@@ -199,7 +203,7 @@ from accelerate import Accelerator, FullyShardedDataParallelPlugin{}
 {}{}optimizer = {}
 model, optimizer, loader = accelerator.prepare(model, optimizer, loader)
 {}
-for batch in loader:
+{}for batch in loader:
     with accelerator.accumulate(model):
         accelerator.backward(model(**batch).loss)
         optimizer.step()
@@ -210,7 +214,8 @@ for batch in loader:
         syncs_each_batch() ? "from accelerate.utils import GradientAccumulationPlugin\n" : "",
         generate_import(), preparation(), policy_call(sharding_),
         python_call("plugin = FullyShardedDataParallelPlugin", keys),
-        python_call("accelerator = Accelerator", arguments), kFusedAdam, after_sharding());
+        python_call("accelerator = Accelerator", arguments), kFusedAdam, after_sharding(),
+        evaluation_warning());
   }
 
   // FSDPStrategy is FSDP1. ModelParallelStrategy takes a loss scale only as a plugin.
@@ -232,12 +237,13 @@ class Sharded(L.LightningModule):
 
 strategy = ModelParallelStrategy(data_parallel_size={}, tensor_parallel_size=1)
 trainer = L.Trainer(strategy=strategy, accumulate_grad_batches={}{})  # Add num_nodes.
-trainer.fit(Sharded(), loader)
+{}trainer.fit(Sharded(), loader)
 )",
         torch_imports(), indented_code(sharding_calls(), 12),
         scales_loss() ? kPlainAdam : kFusedAdam, sharding_.replicas * sharding_.shard_ranks,
         micro_batches_,
-        scales_loss() ? R"(, plugins=L.pytorch.plugins.MixedPrecision("16-mixed", "cuda"))" : "");
+        scales_loss() ? R"(, plugins=L.pytorch.plugins.MixedPrecision("16-mixed", "cuda"))" : "",
+        evaluation_warning());
   }
 
   const ShardedModel& model_;
@@ -282,7 +288,6 @@ std::vector<std::string> fsdp_code_notes(const ShardedModel& model, Framework fr
                           framework == Framework::kAccelerate ? "accelerator.save_state"
                                                               : "trainer.save_checkpoint"));
   }
-  notes.emplace_back(kNoEvaluationInsideStep);
   if (!model.has_lora) return notes;
   notes.emplace_back(
       "The code is not tested with `modules_to_save`, so leave that out of your LoraConfig.");
