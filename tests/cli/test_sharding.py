@@ -17,7 +17,7 @@ pytestmark = pytest.mark.gated
 GIB = 2**30
 LLAMA = {"model": "llama_3_8b", "batch": 1, "sequence_length": 2048}
 NODES = ("--gpu", "h100", "--nodes", 4, "--gpus-per-node", 8, "--network-gbps", 100)
-STALE_WEIGHTS = "Do not evaluate between the backward pass and the optimizer step"
+STALE_WEIGHTS = "Evaluating between backward and the optimizer step leaves stale weights."
 
 
 @pytest.fixture

@@ -13,8 +13,7 @@ namespace mergewise {
 /// A forward pass without a backward pass leaves the root's parameters gathered, and those of each
 /// unit that is kept after forward. FSDP2 does not gather them again after the update.
 inline constexpr const char* kNoEvaluationInsideStep =
-    "Do not evaluate between the backward pass and the optimizer step, or the next step uses stale "
-    "weights.";
+    "Evaluating between backward and the optimizer step leaves stale weights.";
 
 /// Returns the table for a model whose code we do not know. The framework must be able to set the
 /// switches. `weights` is the type in which the trained weights are stored.
