@@ -188,7 +188,8 @@ def check_what_is_left(job: Job, trial: Trial) -> None:
     assert not result["complete"]
     if trial.phase in ("block", "writing"):
         assert any(case["samples_ns"] for case in result["cases"] if case["ranks"] == RANKS), "samples are lost"
-    assert "net, batch 1, 1 rank," in job.text() and f"{job.out}/result.json" in job.text(), "no table with its path"
+    has_table = re.search(r"(?s)net, batch 1, 1 rank\b.*\bstep ms\b.*\bwfbp +4 +\d", job.text())
+    assert has_table and f"{job.out}/result.json" in job.text(), "no table with its path"
 
 
 def carry_out(program: Path, trial: Trial) -> float | None:
