@@ -6,6 +6,20 @@
 #include <cmath>
 
 namespace mergewise {
+namespace {
+
+// An interval takes time in proportion to the samples, so one after every block would take their
+// square. Many samples are therefore judged again only when they have grown by about 2 %.
+bool has_grown_enough(std::size_t count, std::size_t block) {
+  constexpr std::size_t kAlwaysJudged = 200;
+  if (count <= kAlwaysJudged || count <= block) return true;
+  const auto level = [](std::size_t samples) {
+    return std::floor(50 * std::log(static_cast<double>(samples)));
+  };
+  return level(count) > level(count - block);
+}
+
+}  // namespace
 
 Warmup judge_warmup(const WarmupRule& rule, std::span<const double> block_medians) {
   const std::size_t count = block_medians.size();
@@ -33,11 +47,11 @@ Stop judge_stop(const StoppingRule& rule, std::span<const double> samples, std::
                 std::uint64_t seed) {
   const bool may_judge =
       !samples.empty() && samples.size() >= static_cast<std::size_t>(rule.min_iterations);
-  if (may_judge) {
+  const bool exhausted = samples.size() >= static_cast<std::size_t>(rule.max_iterations);
+  if (may_judge && (exhausted || has_grown_enough(samples.size(), block))) {
     const Interval interval = bootstrap_median(samples, block, seed);
     if (relative_half_width(interval, median(samples)) <= rule.target) return Stop::kTarget;
   }
-  const bool exhausted = samples.size() >= static_cast<std::size_t>(rule.max_iterations);
   return exhausted ? Stop::kMaximum : Stop::kContinue;
 }
 

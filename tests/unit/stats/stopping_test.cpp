@@ -59,6 +59,14 @@ TEST(Stopping, StopsAtTheMostIterations) {
   EXPECT_EQ(stop(5, 0, {0.02, 10, 5}), Stop::kMaximum) << "also below the least number";
 }
 
+TEST(Stopping, JudgesManySamplesOnlyWhenTheyHaveGrown) {
+  const StoppingRule rule{0.02, 10, 100000};
+  int judged = 0;
+  for (std::size_t count = 2000; count < 2200; count += 5)
+    judged += stop(count, 0, rule) == Stop::kTarget ? 1 : 0;
+  EXPECT_EQ(judged, 5) << "every 2 %";
+}
+
 TEST(Stopping, HasNamesForFiles) {
   EXPECT_STREQ(name_of(Stop::kContinue), "go_on");
   EXPECT_STREQ(name_of(Stop::kTarget), "target");

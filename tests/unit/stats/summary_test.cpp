@@ -90,6 +90,29 @@ TEST(BootstrapMedian, GivesTheSameIntervalOnEveryMachine) {
   EXPECT_DOUBLE_EQ(cut_blocks.high, 63);
 }
 
+TEST(BootstrapMedian, EqualsThatOfSortedResamples) {
+  SplitMix64 dice(7);
+  for (int trial = 0; trial < 40; ++trial) {
+    const std::size_t block = 1 + dice.below(5);
+    std::vector<double> samples(2 * block + dice.below(60));
+    for (double& sample : samples) sample = 0.1 * static_cast<double>(dice.below(40));
+    SplitMix64 random(3);
+    std::vector<double> medians;
+    while (medians.size() < 50) {
+      std::vector<double> drawn;
+      while (drawn.size() < samples.size()) {
+        const std::size_t start = random.below(samples.size() - block + 1);
+        for (std::size_t i = 0; i < block; ++i) drawn.push_back(samples[start + i]);
+      }
+      drawn.resize(samples.size());
+      medians.push_back(quantile(drawn, 0.5));
+    }
+    const Interval interval = bootstrap_median(samples, block, 3, 0.5, 50);
+    EXPECT_EQ(interval.low, quantile(medians, 0.25));
+    EXPECT_EQ(interval.high, quantile(medians, 0.75));
+  }
+}
+
 TEST(BootstrapMedian, IsTheWholeRangeWithFewerThanTwoBlocks) {
   const std::vector<double> samples{5, 1, 9, 3, 4};
   const Interval interval = bootstrap_median(samples, 3, 1);
