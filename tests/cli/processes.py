@@ -90,4 +90,5 @@ def kill_a_rank(process: subprocess.Popen, ranks: int, victim: int) -> str:
     told = [line for line in errors.splitlines() if line.startswith("mergewise:")]
     assert len(told) == 1, errors
     assert f"rank {victim}" in told[0]
+    assert f"rank {victim} by signal 9 (SIGKILL" in errors
     return told[0]

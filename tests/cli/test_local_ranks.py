@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Local ranks are the user's own command line once more, with the rank in the environment."""
 
+import os
+import signal
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -43,3 +45,11 @@ def test_ranks_meet_where_their_launcher_says(program: Any, make_config: Callabl
     )
     assert done.returncode == 0, done.stderr
     assert result_of(tmp_path / "out")["cases"][0]["ranks"] == 2
+
+
+def test_the_signal_of_a_rank_that_crashed_is_named(program: Any, long_config: Path, tmp_path: Path) -> None:
+    process = program.start("run", long_config, "--out", tmp_path)
+    lines_until(process, "warming up")
+    os.kill(ranks_of(process.pid)[1], signal.SIGBUS)
+    code, errors = end(process, 60)
+    assert code == 3 and "rank 1 by signal 7 (SIGBUS" in errors and "rank 0 by signal" not in errors

@@ -62,7 +62,19 @@ class BlockedSignals {
 struct Child {
   pid_t pid = -1;
   std::optional<int> status;  // as waitpid gives it, once it ended
+  bool was_given_up = false;  // We killed it, so its signal is no cause.
 };
+
+// Returns a text such as "signal 11 (SIGSEGV, Segmentation fault)".
+std::string signal_text(int signal) {
+  static const std::map<int, const char*> kNames{{SIGABRT, "SIGABRT"}, {SIGBUS, "SIGBUS"},
+                                                 {SIGFPE, "SIGFPE"},   {SIGILL, "SIGILL"},
+                                                 {SIGKILL, "SIGKILL"}, {SIGSEGV, "SIGSEGV"}};
+  const auto name = kNames.find(signal);
+  const std::string meaning = signal == SIGKILL ? "as when memory runs out" : strsignal(signal);
+  return fmt::format("signal {} ({}{})", signal,
+                     name == kNames.end() ? "" : std::string(name->second) + ", ", meaning);
+}
 
 std::vector<std::string> child_environment(int rank, int ranks, const LocalLaunch& launch) {
   const std::map<std::string, std::string> overrides{
@@ -128,6 +140,11 @@ class Children {
     }
   }
 
+  void give_up() {
+    for (Child& child : children_) child.was_given_up = child.was_given_up || !child.status;
+    signal_all(SIGKILL);
+  }
+
   void reap() {
     for (Child& child : children_) {
       int status = 0;
@@ -165,16 +182,17 @@ class Children {
     for (std::size_t rank = 0; rank < children_.size(); ++rank) {
       const int status = children_[rank].status.value_or(0);
       if (WIFSIGNALED(status)) {
-        killed += fmt::format("{}rank {} by signal {}", killed.empty() ? "" : ", ", rank,
-                              WTERMSIG(status));
+        if (children_[rank].was_given_up) continue;
+        killed += fmt::format("{}rank {} by {}", killed.empty() ? "" : ", ", rank,
+                              signal_text(WTERMSIG(status)));
       } else if (WEXITSTATUS(status) != 0 && !code) {
         code = static_cast<ExitCode>(WEXITSTATUS(status));
       }
     }
-    // A rank that exited by itself has already printed the reason, including the killed ranks.
-    if (killed.empty() || code) return code.value_or(ExitCode::kOk);
-    fmt::print(stderr, "mergewise: the local ranks were killed: {}\n", killed);
-    return ExitCode::kRunFailed;
+    // The other ranks have said that they lost these, but cannot know why.
+    const char* const lead = code ? "Killed" : "mergewise: the local ranks were killed";
+    if (!killed.empty()) fmt::print(stderr, "{}: {}\n", lead, killed);
+    return code.value_or(killed.empty() ? ExitCode::kOk : ExitCode::kRunFailed);
   }
 
  private:
@@ -220,7 +238,7 @@ ExitCode launch_local_ranks(int ranks, const std::filesystem::path& out,
     if (children.any_failed()) {
       if (give_up == 0) give_up = now() + static_cast<Stamp>(kGraceNs);
       // A stopped rank cannot end by itself.
-      if (now() > give_up || children.none_can_run()) children.signal_all(SIGKILL);
+      if (now() > give_up || children.none_can_run()) children.give_up();
     }
   }
   return children.exit_code();
