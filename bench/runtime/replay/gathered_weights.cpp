@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/runtime/replay/device_floats.hpp"
 #include "bench/runtime/replay/half_gradients.hpp"
+#include "bench/runtime/replay/wrong_data.hpp"
 
 #include <fmt/format.h>
 
@@ -80,12 +81,11 @@ void GatheredWeights::check(const WeightMessages& messages, const std::string& s
         for (std::size_t i = 0; i < piece.size(); ++i) {
           const float expected = known_weight(values, message.begin + first + i);
           if (piece[i] == expected) continue;
-          throw VerificationError(
-              fmt::format("strategy '{}' on rank {}: bucket {}, {} weight {} is {} after the "
-                          "all-gather, expected {}: "
-                          "this plan or collective loses weights",
-                          strategy, communicator_.rank(), bucket, name_of(messages.dtype),
-                          first + i, piece[i], expected));
+          throw wrong_data(
+              communicator_, strategy,
+              fmt::format("bucket {}, {} weight {} is {} after the all-gather, expected {}", bucket,
+                          name_of(messages.dtype), first + i, piece[i], expected),
+              "weights");
         }
       };
       floats.read(data_of(messages.dtype, message), message.count, compare);

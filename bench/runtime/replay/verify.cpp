@@ -7,6 +7,7 @@
 #include "bench/runtime/replay/half_gradients.hpp"
 #include "bench/runtime/replay/order_check.hpp"
 #include "bench/runtime/replay/replayer.hpp"
+#include "bench/runtime/replay/wrong_data.hpp"
 #include "kernels/blocks/reference_means.hpp"
 #include "kernels/compress/widening.hpp"
 
@@ -36,14 +37,15 @@ std::optional<GradientMismatch> find_half_mismatch(std::span<const float> values
   return std::nullopt;
 }
 
-CompressedReference::Gather or_fail(CheckedGather& ranks, const PreparedPlan& plan, int rank) {
-  return [&ranks, &plan, rank](std::span<const std::byte> mine, std::vector<std::byte>& all) {
+CompressedReference::Gather or_fail(CheckedGather& ranks, const PreparedPlan& plan,
+                                    const Communicator& communicator) {
+  return [&](std::span<const std::byte> mine, std::vector<std::byte>& all) {
     const std::optional<int> sender = ranks.gather(mine, all);
     if (!sender) return;
-    throw VerificationError(fmt::format(
-        "strategy '{}' on rank {}: the bytes of rank {} do not match their checksum after an "
-        "all-gather: this collective loses gradients",
-        plan.strategy, rank, *sender));
+    throw wrong_data(
+        communicator, plan.strategy,
+        fmt::format("the bytes of rank {} do not match their checksum after an all-gather",
+                    *sender));
   };
 }
 
@@ -181,11 +183,11 @@ void Replayer::check_sums(const PreparedPlan& plan) {
       const auto check = [&](std::span<const float> piece, std::size_t first) {
         const auto mismatch = find(piece, communicator_.size(), tensor, summed.begin + first);
         if (!mismatch) return;
-        throw VerificationError(fmt::format(
-            "strategy '{}' on rank {}: bucket {}, tensor {} (in ready order), element {} is {} "
-            "after the reduction, expected {}: this plan or collective loses gradients",
-            plan.strategy, communicator_.rank(), i, tensor, mismatch->element, mismatch->found,
-            mismatch->expected));
+        throw wrong_data(
+            communicator_, plan.strategy,
+            fmt::format("bucket {}, tensor {} (in ready order), element {} is {} after the "
+                        "reduction, expected {}",
+                        i, tensor, mismatch->element, mismatch->found, mismatch->expected));
       };
       floats_.read(gradients() + bytes_of(plan.places[tensor] + summed.begin), summed.count, check);
     }
@@ -204,18 +206,17 @@ void Replayer::check_norm(const PreparedPlan& plan) {
   int expected = 0;
   for (int rank = 0; rank < communicator_.size(); ++rank) expected += rank % kNormPeriod + 1;
   if (found == static_cast<float>(expected)) return;
-  throw VerificationError(fmt::format(
-      "strategy '{}' on rank {}: the norm is {} after its all-reduce, expected {}: this collective "
-      "loses values",
-      plan.strategy, communicator_.rank(), found, expected));
+  throw wrong_data(communicator_, plan.strategy,
+                   fmt::format("the norm is {} after its all-reduce, expected {}", found, expected),
+                   "values");
 }
 
 void Replayer::check_means(const PreparedPlan& plan, std::uint32_t iteration, int steps) {
   CheckedGather ranks(device_, communicator_, *communication_stream_);
   if (!reference_memory_) reference_memory_ = std::make_shared<ReferenceMemory>();
-  CompressedReference reference(
-      compressor_->spec(), iteration, communicator_.rank(), communicator_.size(), dtype_,
-      or_fail(ranks, plan, communicator_.rank()), steps, reference_memory_);
+  CompressedReference reference(compressor_->spec(), iteration, communicator_.rank(),
+                                communicator_.size(), dtype_, or_fail(ranks, plan, communicator_),
+                                steps, reference_memory_);
   std::exception_ptr failure;
   const std::size_t floats = compression_.compressor->format().state_floats();
   for (std::size_t i = 0; i < plan.buckets.size(); ++i) {
@@ -263,8 +264,7 @@ void Replayer::check_two_rounds(const PreparedPlan& plan, std::uint32_t iteratio
   });
   CheckedGather ranks(device_, communicator_, *communication_stream_);
   std::vector<std::byte> gathered;
-  or_fail(ranks, plan, communicator_.rank())(std::as_bytes(std::span(digests).subspan(own, 1)),
-                                             gathered);
+  or_fail(ranks, plan, communicator_)(std::as_bytes(std::span(digests).subspan(own, 1)), gathered);
   std::memcpy(digests.data(), gathered.data(), gathered.size());
   for (std::size_t part = 0; part < digests.size(); ++part) {
     std::uint64_t found = 0;
@@ -298,12 +298,11 @@ void Replayer::compare(const PreparedPlan& plan, std::size_t offset, const char*
     while (element - plan.buckets.at(bucket).offset >= plan.buckets[bucket].count) ++bucket;
     const auto behind = std::upper_bound(offsets_.begin(), offsets_.end(), element);
     const auto tensor = static_cast<std::size_t>(behind - offsets_.begin()) - 1;
-    throw VerificationError(fmt::format(
-        "strategy '{}' on rank {}: bucket {}, tensor {} (in ready order), element {}: {} is {} "
-        "after an iteration with compressor '{}', expected {}: this plan, collective or compressor "
-        "loses gradients",
-        plan.strategy, communicator_.rank(), bucket, tensor, element - offsets_[tensor], what,
-        piece[place], compressor_->spec().id, wanted[place]));
+    throw wrong_data(communicator_, plan.strategy,
+                     fmt::format("bucket {}, tensor {} (in ready order), element {}: {} is {} "
+                                 "after an iteration with compressor '{}', expected {}",
+                                 bucket, tensor, element - offsets_[tensor], what, piece[place],
+                                 compressor_->spec().id, wanted[place]));
   };
   reader.read(found, expected.size(), check);
 }

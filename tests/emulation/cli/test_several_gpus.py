@@ -82,6 +82,7 @@ def test_a_wrong_bit_on_one_rank_fails_the_case(machine):
     machine.run(ranks=[4], status=3, PTX_TROUBLE="wrong_sums@2")
     (case,) = machine.result()["cases"]
     assert case["status"] == "failed" and "rank 2" in case["reason"] and not case["samples_ns"]
+    assert "NCCL, the hardware or Mergewise loses" in case["reason"] and "all_reduce_perf" in case["reason"]
 
 
 @pytest.mark.parametrize("trouble", ["failing_launches", "lost_peer"])
