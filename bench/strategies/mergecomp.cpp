@@ -19,6 +19,9 @@ using Ends = std::vector<std::size_t>;
 using detail::TimedEnds;
 using detail::with_boundary;
 
+// Two boundaries are near each other if at most the tensors divided by this lie between them.
+constexpr std::size_t kNearShare = 16;
+
 /// Caches the evaluator's times by bucket boundaries, so that each plan is timed once.
 class Probes {
  public:
@@ -46,22 +49,31 @@ class Probes {
   std::map<Ends, Nanoseconds> times_;
 };
 
-/// Returns the best two-bucket plan among about 2 log2(units) noisy probes. Neighbouring boundaries
-/// differ by less than any noise, so it tries those at a distance from the best so far, and halves
-/// that distance. Noise then misleads it only between plans that are about equally fast.
+/// Returns the best two-bucket plan among at most 2 log2(units) noisy probes. Neighbouring
+/// boundaries differ by less than any noise, so it tries those at a distance from the best so far,
+/// and halves that distance. Noise then misleads it only between plans that are about equally fast.
 TimedEnds halve_distance(Probes& probes, const Ends& base) {
   const std::size_t units = base.back();
   std::size_t best = units / 2;
   Nanoseconds fastest = probes.time(with_boundary(base, best));
   for (std::size_t distance = units - best; distance > 1;) {
     distance = (distance + 1) / 2;
+    const std::size_t centre = best;
+    const Nanoseconds before = fastest;
+    bool is_flat = true;
     for (const std::size_t boundary :
          {best - std::min(distance, best - 1), std::min(best + distance, units - 1)}) {
       const Nanoseconds time = probes.time(with_boundary(base, boundary));
+      const bool is_equal = probes.no_worse(time, before) && !probes.better(time, before);
+      is_flat = is_flat && is_equal && boundary != centre;
       if (time >= fastest) continue;
       fastest = time;
       best = boundary;
+      // The step first falls and then rises with the boundary, so the other side is slower.
+      if (probes.better(time, before)) break;
     }
+    // A large tensor can hide between two equal probes only while they are far apart.
+    if (is_flat && distance * kNearShare <= units) break;
   }
   return {with_boundary(base, best), fastest};
 }
