@@ -5,7 +5,7 @@ mergewise_library(kernels
     blocks/reference_means.cpp compute/convolution_plan.cpp
     compute/ceilings.cpp compute/gemm_buffers.cpp compute/gemm_compute.cpp compute/gemm_pass.cpp
     compute/gemm_plan.cpp compute/layer_timing.cpp compute/background_load.cpp compute/planned_compute.cpp
-    compute/openblas.cpp compute/timed_compute.cpp
+    compute/openblas.cpp compute/operand_places.cpp compute/timed_compute.cpp
     compress/compressor.cpp compress/host_compressor.cpp compress/host_stream_compressor.cpp
     compress/widening.cpp primitives/bucket_layout.cpp
     primitives/host/host_tools.cpp primitives/host/isa.cpp primitives/host/thread_pool.cpp primitives/host/top_k.cpp

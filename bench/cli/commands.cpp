@@ -6,6 +6,7 @@
 #include "bench/cli/help/help_commands.hpp"
 #include "bench/cli/help/usage_errors.hpp"
 #include "bench/config/choices.hpp"
+#include "bench/core/nvtx_levels.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
@@ -13,6 +14,7 @@
 #include "bench/core/version.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/loaders/resolve_model.hpp"
+#include "bench/loaders/shipped_configs.hpp"
 #include "bench/result/output_checks.hpp"
 
 #include <CLI/CLI.hpp>
@@ -140,6 +142,28 @@ std::vector<std::string> without_thousands_separators(std::vector<std::string> w
   return words;
 }
 
+bool names_a_config(const std::string& word) {
+  if (std::ranges::count(nvtx_levels(), as_id(word)) > 0) return false;
+  if (word.ends_with(".yaml") || word.ends_with(".yml") || word.ends_with(".json")) return true;
+  try {
+    static_cast<void>(find_config(word));
+    return true;
+  } catch (const InputError&) {
+    return false;
+  }
+}
+
+// The parser would take any next word for the level. A mistyped level still gets its error.
+std::vector<std::string> with_nvtx_level(std::vector<std::string> words) {
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    if (words[i] != "--nvtx") continue;
+    const bool is_bare =
+        i + 1 == words.size() || words[i + 1].starts_with('-') || names_a_config(words[i + 1]);
+    if (is_bare) words[i] = "--nvtx=groups";
+  }
+  return words;
+}
+
 ExitCode run_words(const std::vector<std::string>& words) {
   Action action = python_action(words);
   if (action) return action();
@@ -184,7 +208,7 @@ void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& a
     throw InputError(unknown);
   }
   try {
-    const std::vector<std::string> plain = without_thousands_separators(words);
+    const std::vector<std::string> plain = with_nvtx_level(without_thousands_separators(words));
     app.parse(std::vector(plain.rbegin(), plain.rend()));
     if (needs_reserved_output(chosen_command(app))) reserve_standard_output();
   } catch (const CLI::CallForHelp&) {

@@ -144,7 +144,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   if (!failure.empty()) throw BackendError(failure);
   if (all_jobs_skipped(result.cases)) {
     throw BackendError(all_skipped_text(result, directory.saved() ? "" : directory.file("result"),
-                                        remedy_for_skipped(result.cases)));
+                                        remedy_for_skipped(DeviceKind::kCpu, result.cases)));
   }
   if (std::ranges::count(result.cases, CaseStatus::kOk, &CaseRecord::status) == 0) {
     throw UnsupportedError(fmt::format("{}: no case could be simulated: {}",

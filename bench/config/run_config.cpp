@@ -230,6 +230,7 @@ RunConfig::Link detail::read_link(const Node& node, const RatioRule& rule) {
       node.at("gbps").as_number(RunConfig::Link::kLeastGbps, RunConfig::Link::kMostGbps)};
   if (auto ranks = node.find("ranks")) link.ranks = small_integer(*ranks, 2, detail::kMaxRanks);
   if (auto local = node.find("only_on_one_host")) link.only_on_one_host = local->as_bool();
+  if (auto alone = node.find("only_on_one_gpu")) link.only_on_one_gpu = alone->as_bool();
   if (auto follows = node.find("follows_batch")) {
     link.follows_batch = follows->as_bool();
     if (link.follows_batch && rule.min_backward_ns == 0)

@@ -144,6 +144,8 @@ struct RunConfig {
     /// Whether a job with a ratio and real GEMMs on a GPU takes the batch that reaches
     /// `min_backward`, and gets the rate that gives the ratio, even one above `gbps`.
     bool follows_batch = false;
+    /// Whether only a single GPU gets this link. CPUs and several GPUs then use their real one.
+    bool only_on_one_gpu = false;
     friend bool operator==(const Link&, const Link&) = default;
   };
   std::optional<Link> link;  ///< Without it, the real network is measured.
@@ -204,6 +206,9 @@ struct RunConfig {
   std::filesystem::path source;  ///< The config file's path.
   RatioRule ratio_rule{};
   std::optional<Compute> compute_on_gpus{};  ///< It replaces `compute` if the run uses GPUs.
+  /// Whether this process emits the ranges of "groups" because a profiler watches it, although
+  /// nobody chose `nvtx`. It is no key, and may differ between ranks.
+  bool is_profiled = false;
 
   friend bool operator==(const RunConfig&, const RunConfig&) = default;
 };

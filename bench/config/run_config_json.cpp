@@ -37,6 +37,7 @@ json link_json(const RunConfig::Link& link) {
   json object = {{"a_us", link.a_us}, {"gbps", link.gbps}};
   if (link.ranks > 0) object["ranks"] = link.ranks;
   if (link.only_on_one_host) object["only_on_one_host"] = true;
+  if (link.only_on_one_gpu) object["only_on_one_gpu"] = true;
   if (link.follows_batch) object["follows_batch"] = true;
   return object;
 }

@@ -73,7 +73,10 @@ void add_sharding(json& out, const Profile& profile) {
 void add_overlap_costs(json& out, const Profile& profile) {
   if (profile.slowdown > 0) out["slowdown"] = profile.slowdown;
   if (profile.measured_on_cpu) out["measured_on_cpu"] = true;
-  if (profile.queueing_ns > 0) out["queueing_ns"] = profile.queueing_ns;
+  if (profile.queueing_ns != 0) out["queueing_ns"] = profile.queueing_ns;
+  if (profile.has_idle_costs) out["has_idle_costs"] = true;
+  if (profile.all_reduce_measured_bytes > 0)
+    out["all_reduce_measured_bytes"] = profile.all_reduce_measured_bytes;
   if (profile.bucket_latency_ns > 0) out["bucket_latency_ns"] = profile.bucket_latency_ns;
   if (profile.slowdown_ns_per_byte > 0) out["slowdown_ns_per_byte"] = profile.slowdown_ns_per_byte;
   if (profile.slowdown_ns_per_sharded_byte > 0)
@@ -148,7 +151,8 @@ bool operator==(const Profile& a, const Profile& b) {
                     p.all_to_all, p.param_dtype, p.meshes, p.slowdown, p.includes_slowdown,
                     p.bucket_overhead_ns, p.bucket_copy_ns_per_byte, p.segments, p.measured_on_cpu,
                     p.bucket_latency_ns, p.slowdown_ns_per_byte, p.slowdown_ns_per_sharded_byte,
-                    p.optimizer_ns, p.checkpointing, p.find_unused_parameters, p.queueing_ns);
+                    p.optimizer_ns, p.checkpointing, p.find_unused_parameters, p.queueing_ns,
+                    p.has_idle_costs, p.all_reduce_measured_bytes);
   };
   return fields(a) == fields(b);
 }

@@ -67,6 +67,8 @@ struct CollectiveCost {
   [[nodiscard]] const CostModel& planning() const;
   /// Returns the name of the member that planning() selects, as a static string.
   [[nodiscard]] const char* planning_variant() const;
+  /// Returns the cost while no layer runs: `back_to_back` if it is set, and otherwise planning().
+  [[nodiscard]] const CostModel& idle() const { return back_to_back ? *back_to_back : planning(); }
   friend bool operator==(const CollectiveCost&, const CollectiveCost&) = default;
 };
 
@@ -157,7 +159,13 @@ struct Profile {
   /// Whether some trainable parameters get no gradient, so that DDP needs this argument.
   bool find_unused_parameters = false;
   /// What every collective takes beyond its cost, because it queues behind this model's kernels.
+  /// It is negative if these are shorter than the kernels beside which the cost was measured.
   Nanoseconds queueing_ns = 0;
+  /// Whether a collective takes its CollectiveCost::idle() time while no layer runs.
+  bool has_idle_costs = false;
+  /// If this is positive, the all-reduce was measured only up to this size, because no case sent
+  /// the uncompressed gradients.
+  Bytes all_reduce_measured_bytes = 0;
   friend bool operator==(const Profile& a, const Profile& b);
 };
 

@@ -313,7 +313,12 @@ std::map<int, MeshCosts> read_meshes(const Node& list) {
 void read_overlap_costs(const Node& root, Profile& profile) {
   if (const auto node = root.find("slowdown")) profile.slowdown = node->as_number(0, kMaxSlowdown);
   if (const auto node = root.find("measured_on_cpu")) profile.measured_on_cpu = node->as_bool();
-  if (const auto node = root.find("queueing_ns")) profile.queueing_ns = cost_number(*node);
+  constexpr Nanoseconds kLongestKernel = 1e9;
+  if (const auto node = root.find("queueing_ns"))
+    profile.queueing_ns = node->as_number(-kLongestKernel, kLargest);
+  if (const auto node = root.find("has_idle_costs")) profile.has_idle_costs = node->as_bool();
+  if (const auto node = root.find("all_reduce_measured_bytes"))
+    profile.all_reduce_measured_bytes = node->as_integer(0, kMostBytes);
   if (const auto node = root.find("bucket_latency_ns"))
     profile.bucket_latency_ns = cost_number(*node);
   if (const auto node = root.find("slowdown_ns_per_byte"))
@@ -359,6 +364,8 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "checkpointing",
                            "bucket_latency_ns",
                            "queueing_ns",
+                           "has_idle_costs",
+                           "all_reduce_measured_bytes",
                            "slowdown_ns_per_byte",
                            "slowdown_ns_per_sharded_byte",
                            "optimizer_ns",

@@ -109,12 +109,14 @@ std::int64_t swept_settings(const RunConfig& config, int ranks) {
 
 std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms) {
   std::string note = fmt::format("--device cuda: measuring on {} with NCCL", counted(gpus, "GPU"));
-  if (config.link && config.link->only_on_one_host && gpus == 1) {
+  const bool suits_one_gpu =
+      config.link && (config.link->only_on_one_host || config.link->only_on_one_gpu);
+  if (suits_one_gpu && gpus == 1) {
     config.link->ranks = std::max(config.link->ranks, 2);
     note = fmt::format("--device cuda: one GPU stands for {} ranks on the emulated link",
                        config.link->ranks);
   } else if (config.link) {
-    note += ", without the emulated link";
+    if (!config.link->only_on_one_gpu) note += ", without the emulated link";
     config.link.reset();
   }
   config.device = "cuda";

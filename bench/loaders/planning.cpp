@@ -59,10 +59,11 @@ PlannedCase evaluate_plan(MergePlan plan, Options complete, const TimeModel& mod
                           Optima& optima) {
   Timeline timeline = predict(model, plan);
   std::optional<Nanoseconds> optimal = optima.of(complete);
-  // The search for the optimum lets every collective queue. A plan can beat it narrowly if it gains
-  // by sending several buckets after the last layer, and is then the best that is known.
-  const bool may_beat_search =
-      model.bucket_queueing() > 0 && !is_before_forward(plan.groups.back());
+  // The search for the optimum is exact only if all collectives have the same costs. A plan can
+  // beat it narrowly if it gains by sending several buckets after the last layer, and is then the
+  // best that is known.
+  const bool may_beat_search = (model.bucket_queueing() > 0 || model.has_idle_costs()) &&
+                               !is_before_forward(plan.groups.back());
   if (optimal && may_beat_search) optimal = std::min(*optimal, timeline.iteration_ns);
   complete.erase("groups");  // The plan itself now holds the buckets of a plan file.
   return {std::move(plan), std::move(complete), std::move(timeline), optimal, optima.bound()};

@@ -84,8 +84,9 @@ nlohmann::json with_fitted_lines(const Profile& profile) {
   const auto add = [&](Collective collective, const std::optional<CollectiveCost>& cost) {
     if (!cost) return;
     const LinearCost line = line_through(cost->planning(), collective, model);
-    document[name_of(collective)]["fit"] = {{"a_ns", line.a_ns + profile.queueing_ns},
-                                            {"b_ns_per_byte", line.b_ns_per_byte}};
+    document[name_of(collective)]["fit"] = {
+        {"a_ns", std::max(line.a_ns + profile.queueing_ns, 0.0)},
+        {"b_ns_per_byte", line.b_ns_per_byte}};
   };
   add(Collective::kAllReduce, profile.all_reduce);
   add(Collective::kAllGather, profile.all_gather);

@@ -4,6 +4,8 @@
 #include "bench/core/device_kind.hpp"
 #include "bench/strategies/registry.hpp"
 
+#include <algorithm>
+
 namespace mergewise {
 
 StreamChoice::StreamChoice(const RunConfig& config)
@@ -15,7 +17,8 @@ CommunicationStream StreamChoice::of(std::string_view strategy) const {
 }
 
 Profile on_stream(Profile profile, CommunicationStream stream) {
-  if (stream == CommunicationStream::kHighPriority) profile.queueing_ns = 0;
+  if (stream == CommunicationStream::kHighPriority)
+    profile.queueing_ns = std::min(profile.queueing_ns, 0.0);
   return profile;
 }
 

@@ -75,7 +75,11 @@ std::vector<Nanoseconds> forward_tails(const TimeModel& model) {
 std::optional<Nanoseconds> iteration_bound(const TimeModel& model) {
   if (!model.has_transfer_cost()) return std::nullopt;
   // A collective that starts while no layer runs does not queue.
-  const TimeModel::ByteCosts least = model.without_queueing().least_byte_costs();
+  TimeModel::ByteCosts least = model.without_queueing().least_byte_costs();
+  if (model.has_idle_costs()) {
+    const TimeModel::ByteCosts idle = model.when_idle().least_byte_costs();
+    if (idle.transfer < least.transfer) least = idle;
+  }
   const std::vector<Nanoseconds> tails = forward_tails(model);
   const std::size_t count = model.tensor_count();
   const auto bytes = [&](std::size_t begin, std::size_t end) {

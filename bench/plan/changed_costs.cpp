@@ -2,6 +2,7 @@
 // Derives performance models with other costs, for strategies that do not take a calibration at
 // its word.
 #include "bench/cost/fit.hpp"
+#include "bench/cost/two_rounds.hpp"
 #include "bench/plan/time_model.hpp"
 
 #include <algorithm>
@@ -11,17 +12,16 @@ namespace mergewise {
 namespace {
 
 CostModel raised_cost(const CostModel& cost, double factor, Nanoseconds added_ns) {
+  const auto raised = [&](Nanoseconds time) { return std::max(factor * time + added_ns, 0.0); };
   if (cost.measured() != nullptr) {
     MeasuredCost table = *cost.measured();
-    for (auto& [bytes, time] : table.points) time = factor * time + added_ns;
+    for (auto& [bytes, time] : table.points) time = raised(time);
     return table;
   }
   if (cost.best_of() == nullptr)
-    return LinearCost{factor * cost.linear()->a_ns + added_ns,
-                      factor * cost.linear()->b_ns_per_byte};
+    return LinearCost{raised(cost.linear()->a_ns), factor * cost.linear()->b_ns_per_byte};
   BestOfCost best = *cost.best_of();
-  for (LinearCost& line : best.lines)
-    line = {factor * line.a_ns + added_ns, factor * line.b_ns_per_byte};
+  for (LinearCost& line : best.lines) line = {raised(line.a_ns), factor * line.b_ns_per_byte};
   return best;
 }
 
@@ -47,6 +47,8 @@ std::optional<TimeModel> TimeModel::with_fitted_transfers() const {
   // it would make their rule merge nearly everything.
   TimeModel fitted = without_queueing();
   if (!measured) return fitted;
+  fitted.idle_costs_ = {};
+  fitted.has_idle_costs_ = false;
   // `argument` turns a bucket's uncompressed bytes into those that the cost is a function of.
   const auto fit = [&](CostModel& cost, const auto& argument) {
     if (const MeasuredCost* table = cost.measured()) {
@@ -71,6 +73,38 @@ TimeModel TimeModel::without_queueing() const {
   return unqueued;
 }
 
+TimeModel TimeModel::when_idle() const {
+  TimeModel idle = without_queueing();
+  for (const Collective kind : kCollectives) {
+    const auto index = static_cast<std::size_t>(kind);
+    if (!idle_costs_[index]) continue;
+    const CostModel& cost = idle.costs_[index].emplace(*idle_costs_[index]);
+    if (kind == Collective::kAllGather) idle.gather_ = cost;
+    if (kind == collective())
+      idle.transfer_ = raised_cost(cost, 1, bucket_latency_ / wire_.messages());
+  }
+  idle.idle_costs_ = {};
+  idle.has_idle_costs_ = false;
+  return idle;
+}
+
+Nanoseconds TimeModel::sharing(Collective collective, Bytes bytes) const {
+  const std::optional<CostModel>& idle = idle_costs_[static_cast<std::size_t>(collective)];
+  if (!idle || bytes == 0) return 0;
+  return std::max(collective_time(collective, bytes) - queueing_ - (*idle)(bytes), 0.0);
+}
+
+// A whole exchange in `rounds_` is measured only while no layer runs.
+Nanoseconds TimeModel::bucket_sharing(std::size_t begin, std::size_t end) const {
+  if (!has_idle_costs_ || rounds_) return 0;
+  const Bytes sent = wire_bytes(begin, end);
+  if (wire_.spec().bits == 0)
+    return wire_.messages() * sharing(collective(), sent / wire_.messages());
+  const int ranks = ranks_.value_or(1);
+  const Bytes share = share_bytes(wire_, sent, ranks);
+  return sharing(Collective::kAllToAll, share * ranks) + sharing(Collective::kAllGather, share);
+}
+
 TimeModel TimeModel::with_scaled_costs(double factor, Nanoseconds bucket_ns) const {
   TimeModel worse = *this;
   worse.bucket_queueing_ *= factor;
@@ -90,6 +124,10 @@ void TimeModel::add_bucket_latency() {
 void TimeModel::add_queueing(Nanoseconds time) {
   queueing_ += time;
   bucket_queueing_ += time * collectives_per_bucket();
+  add_latency(time);
+}
+
+void TimeModel::add_latency(Nanoseconds time) {
   for (std::optional<CostModel>& cost : costs_) {
     if (cost) cost = raised_cost(*cost, 1, time);
   }

@@ -67,14 +67,21 @@ std::optional<double> RatioTerms::ratio() const {
 
 RatioTerms ratio_terms(Profile profile, bool of_compressed) {
   if (!of_compressed) set_compressor(profile, "none", {});
-  profile.queueing_ns = 0;  // A single bucket is sent after the last layer.
-  const TimeModel model(profile);
+  // A single bucket is sent after the last layer.
+  profile.queueing_ns = 0;
+  const TimeModel model = TimeModel(profile).when_idle();
   const std::size_t count = model.tensor_count();
   const auto& cost =
       model.collective() == Collective::kAllGather ? profile.all_gather : profile.all_reduce;
-  return {model.transfer(0, count), model.ready(count - 1),
-          kLeastTensorNs * static_cast<double>(count),
-          cost ? cost->planning()(1) + profile.bucket_latency_ns : 0};
+  RatioTerms terms{.all_reduce_ns = model.transfer(0, count),
+                   .backward_ns = model.ready(count - 1),
+                   .shortest_backward_ns = kLeastTensorNs * static_cast<double>(count)};
+  if (cost)
+    terms.latency_ns =
+        (profile.has_idle_costs ? cost->idle() : cost->planning())(1) + profile.bucket_latency_ns;
+  const Bytes measured = profile.all_reduce_measured_bytes;
+  terms.is_extrapolated = model.wire().dense() && measured > 0 && measured < model.bytes(0, count);
+  return terms;
 }
 
 bool needs_slower_link(const RatioFit& asked, const RatioTerms& terms, const RatioRule& rule) {

@@ -16,6 +16,12 @@
 namespace mergewise {
 namespace {
 
+Message uncompressed_message(const TimeModel& model, const MergePlan& plan, const Group& group) {
+  return {.collective = group.collective,
+          .bytes = buffer_bytes(model, plan, group),
+          .ranks = model.ranks().value_or(1)};
+}
+
 // Simulating one period gives the steady state. The forward pass ends after every bucket has
 // arrived, since each bucket carries tensors of some layer and each layer waits for its buckets.
 // Both streams are therefore idle when the next backward pass starts, and every period is like this
@@ -37,7 +43,8 @@ class NextForward {
 
   Nanoseconds run() {
     if (plan_.sharded) return run_sharded();
-    if (model_.bucket_queueing() > 0) layers_.emplace(model_, plan_, awaited());
+    if (model_.bucket_queueing() > 0 || model_.has_idle_costs())
+      layers_.emplace(model_, plan_, awaited());
     backward();
     if (plan_.chunking) {
       arrived_ = send_chunks(model_, plan_, ready_, sink_);
@@ -220,8 +227,10 @@ class NextForward {
   Nanoseconds transfer(std::size_t index, Nanoseconds earliest) {
     const Nanoseconds start = std::max(sent_, earliest);
     Nanoseconds duration = transfer_time(index);
-    if (layers_)
-      duration = layers_->transfer_time(start, duration, std::span(arrived_).first(index));
+    if (layers_) {
+      const Nanoseconds work_left = layers_->work_left(start, std::span(arrived_).first(index));
+      duration = time_beside(model_, duration, sharing_time(index), work_left);
+    }
     sent_ = start + duration;
     occupy(index, start);
     sink_(Activity::kTransfer, index, start, sent_, duration);
@@ -250,12 +259,19 @@ class NextForward {
                                  : model_.transfer(group.begin, group.end);
   }
 
+  [[nodiscard]] Nanoseconds sharing_time(std::size_t index) const {
+    const Group& group = plan_.groups[index];
+    if (!model_.wire().dense()) return model_.bucket_sharing(group.begin, group.end);
+    return model_.sharing(group.collective,
+                          uncompressed_message(model_, plan_, group).input_bytes());
+  }
+
   const TimeModel& model_;
   const MergePlan& plan_;
   const SpanSink& sink_;
   const std::optional<std::size_t> norm_;
   Contention contention_;
-  std::optional<RunningLayers> layers_;  // only if collectives queue behind them
+  std::optional<RunningLayers> layers_;  // only if they change a collective's time
   bool updates_ = true;  // this forward pass follows the iteration's last backward pass
   Nanoseconds backward_start_;
   Nanoseconds compute_end_;  // end of the compute stream so far
@@ -287,9 +303,7 @@ void require_costs_of_sends(const TimeModel& model, const MergePlan& plan) {
 }
 
 Nanoseconds uncompressed_time(const TimeModel& model, const MergePlan& plan, const Group& group) {
-  const Message message{.collective = group.collective,
-                        .bytes = buffer_bytes(model, plan, group),
-                        .ranks = model.ranks().value_or(1)};
+  const Message message = uncompressed_message(model, plan, group);
   const bool has_latency = group.collective != Collective::kAllGather && message.bytes > 0;
   return model.collective_time(group.collective, message.input_bytes()) +
          (has_latency ? model.bucket_latency() : 0);

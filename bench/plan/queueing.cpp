@@ -17,8 +17,7 @@ RunningLayers::RunningLayers(const TimeModel& model, const MergePlan& plan,
 }
 
 // A collective that follows the one for which the layers wait begins before they do.
-Nanoseconds RunningLayers::transfer_time(Nanoseconds start, Nanoseconds queued,
-                                         std::span<const Nanoseconds> arrivals) {
+Nanoseconds RunningLayers::work_left(Nanoseconds start, std::span<const Nanoseconds> arrivals) {
   for (; received_ < awaited_.size(); ++received_) {
     const Group& bucket = plan_.groups[awaited_[received_]];
     const std::size_t needed = std::max(awaited_[received_], norm_);
@@ -29,7 +28,7 @@ Nanoseconds RunningLayers::transfer_time(Nanoseconds start, Nanoseconds queued,
     for (std::size_t tensor = bucket.begin; tensor < bucket.end; ++tensor)
       busy_until_ += model_.forward(tensor);
   }
-  return start < busy_until_ ? queued : time_without_queueing(model_, queued);
+  return busy_until_ - start;
 }
 
 }  // namespace mergewise

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells which collectives queue behind a GPU's running layer. The costs of a TimeModel include that
-// time for all of them, but one that starts while the compute stream is idle finds the GPU free.
+// Tells what the running layers add to a collective. On a GPU it queues behind one of them, and on
+// any device it may share the hardware with them. The costs of a TimeModel include both times, but
+// a collective that starts while the compute stream is idle pays neither.
 // Only the timeline code in bench/plan uses this header.
 #pragma once
 
@@ -14,9 +15,13 @@
 
 namespace mergewise {
 
-/// Returns the time of a bucket's collectives, which take `queued` if they start under a layer.
-[[nodiscard]] inline Nanoseconds time_without_queueing(const TimeModel& model, Nanoseconds queued) {
-  return std::max(queued - model.bucket_queueing(), 0.0);
+/// Returns the time of a bucket's collectives. They take `overlapped` beside running layers, of
+/// which `sharing` is lost to these. The layers have `work_left` when the bucket starts, and cannot
+/// take more than that from it.
+[[nodiscard]] inline Nanoseconds time_beside(const TimeModel& model, Nanoseconds overlapped,
+                                             Nanoseconds sharing, Nanoseconds work_left) {
+  if (work_left > 0) return overlapped - std::max(sharing - work_left, 0.0);
+  return std::max(overlapped - sharing - model.bucket_queueing(), 0.0);
 }
 
 /// Follows the compute stream through a backward pass and the next forward pass, whose layers wait
@@ -27,10 +32,9 @@ class RunningLayers {
   /// outlive this object.
   RunningLayers(const TimeModel& model, const MergePlan& plan, std::vector<std::size_t> awaited);
 
-  /// Returns the time of the plan's next collective, which begins at `start` and takes `queued` if
-  /// a layer runs then. `arrivals` are the end times of all earlier ones.
-  [[nodiscard]] Nanoseconds transfer_time(Nanoseconds start, Nanoseconds queued,
-                                          std::span<const Nanoseconds> arrivals);
+  /// Returns the work that the layers can still do at `start`, when the plan's next collective
+  /// begins. It is not positive if they are idle. `arrivals` are the end times of all earlier ones.
+  [[nodiscard]] Nanoseconds work_left(Nanoseconds start, std::span<const Nanoseconds> arrivals);
 
  private:
   const TimeModel& model_;

@@ -114,6 +114,8 @@ TimeModel::TimeModel(const Profile& profile)
       param_dtype_(profile.param_dtype) {
   select_costs(profile);
   if (profile.queueing_ns > 0 && has_transfer_cost_) add_queueing(profile.queueing_ns);
+  // `rounds_` are measured beside no kernel, so they cannot get shorter.
+  if (profile.queueing_ns < 0 && has_transfer_cost_ && !rounds_) add_latency(profile.queueing_ns);
   if (bucket_latency_ > 0 && has_transfer_cost_) add_bucket_latency();
   const std::size_t count = profile.tensors.size();
   backward_.reserve(count);
@@ -181,7 +183,11 @@ const MeshCosts* TimeModel::mesh(int shard_ranks) const {
 void TimeModel::select_costs(const Profile& profile) {
   for (const Collective collective : kCollectives) {
     const std::optional<CollectiveCost>& cost = cost_of(profile, collective);
-    if (cost) costs_[static_cast<std::size_t>(collective)] = cost->planning();
+    if (!cost) continue;
+    costs_[static_cast<std::size_t>(collective)] = cost->planning();
+    if (!profile.has_idle_costs || cost->idle() == cost->planning()) continue;
+    idle_costs_[static_cast<std::size_t>(collective)] = cost->idle();
+    has_idle_costs_ = true;
   }
   has_transfer_cost_ = has_cost(collective());
   if (!wire_.dense()) {

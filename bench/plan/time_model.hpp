@@ -131,6 +131,8 @@ class TimeModel {
   [[nodiscard]] std::optional<TimeModel> with_fitted_transfers() const;
   /// Returns a model whose collectives never queue behind a layer.
   [[nodiscard]] TimeModel without_queueing() const;
+  /// Returns a model whose collectives always take as long as they do while no layer runs.
+  [[nodiscard]] TimeModel when_idle() const;
   /// Returns a model whose transfer() takes `factor` times as long. Each bucket also takes
   /// `bucket_ns` longer, both on the link and on the compute stream. Neither may be negative.
   [[nodiscard]] TimeModel with_scaled_costs(double factor, Nanoseconds bucket_ns) const;
@@ -144,6 +146,13 @@ class TimeModel {
   /// Returns the part of a nonempty bucket's transfer() in which its collectives queue behind a
   /// running layer. A bucket that is sent while no layer runs saves that time.
   [[nodiscard]] Nanoseconds bucket_queueing() const { return bucket_queueing_; }
+  /// Returns whether the profile has other costs for the time in which no layer runs.
+  [[nodiscard]] bool has_idle_costs() const { return has_idle_costs_; }
+  /// Returns how much longer a collective takes because it shares the device with compute. Its
+  /// queueing is not counted. `bytes` are as in collective_time().
+  [[nodiscard]] Nanoseconds sharing(Collective collective, Bytes bytes) const;
+  /// Returns that part of a bucket's transfer().
+  [[nodiscard]] Nanoseconds bucket_sharing(std::size_t begin, std::size_t end) const;
   /// Returns transfer() for a bucket of one tensor with this many uncompressed bytes.
   [[nodiscard]] Nanoseconds transfer_of(Bytes dense) const;
   /// Returns the collectives whose costs transfer() adds up. There are none if the profile has the
@@ -259,6 +268,7 @@ class TimeModel {
   void select_costs(const Profile& profile);
   void add_bucket_latency();
   void add_queueing(Nanoseconds time);
+  void add_latency(Nanoseconds time);
   [[nodiscard]] Nanoseconds least_transfer_per_byte() const;
   void add_checkpoints(const Profile& profile);
   void add_transfers(std::size_t begin, std::span<const std::size_t> ends, CostsByEnd& costs) const;
@@ -270,7 +280,9 @@ class TimeModel {
   std::string name_;
   std::optional<int> ranks_;
   WireFormat wire_;
-  std::array<std::optional<CostModel>, kCollectives.size()> costs_;  // Indexed by Collective.
+  std::array<std::optional<CostModel>, kCollectives.size()> costs_;       // Indexed by Collective.
+  std::array<std::optional<CostModel>, kCollectives.size()> idle_costs_;  // only where they differ
+  bool has_idle_costs_ = false;
   bool has_transfer_cost_ = false;
   CostModel transfer_;         // The cost of wire_.collective(), or zero unless has_transfer_cost_.
   CostModel reduce_, gather_;  // What follows the all-to-all of int8 and int4.

@@ -62,9 +62,9 @@ Nanoseconds walk(const TimeModel& model, const MergePlan& plan, Sink&& sink) {
     if (group.collective != model.collective()) reject_collective(model, plan, index);
     const Nanoseconds ready = schedule.add(group, index, sink) + delayed;
     const Nanoseconds start = std::max({sent, ready, earliest_start(group, backward_start)});
-    const bool layers_run = start < backward_end + delayed;
-    const Nanoseconds queued = model.transfer(group.begin, group.end);
-    const Nanoseconds transfer = layers_run ? queued : time_without_queueing(model, queued);
+    const Nanoseconds transfer =
+        time_beside(model, model.transfer(group.begin, group.end),
+                    model.bucket_sharing(group.begin, group.end), backward_end + delayed - start);
     sent = start + transfer;
     sink(Activity::kTransfer, index, start, sent, transfer);
 

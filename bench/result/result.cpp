@@ -357,6 +357,10 @@ void CaseRecord::set_plan(MergePlan planned) {
   if (!plan.groups.empty()) within_optimal = !is_before_forward(plan.groups.back());
 }
 
+DeviceKind device_of(const Result& result) {
+  return device_kind(result.config->is_object() ? result.config->value("device", "cpu") : "cpu");
+}
+
 bool has_real_compute(const Result& result) {
   return !result.simulated && result.config->is_object() &&
          result.config->value("/compute/mode"_json_pointer, json()) == "gemm";

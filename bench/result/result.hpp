@@ -5,6 +5,7 @@
 
 #include "bench/config/json_member.hpp"
 #include "bench/core/communication_stream.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/obstacle.hpp"
 #include "bench/core/options.hpp"
 #include "bench/core/units.hpp"
@@ -37,7 +38,7 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 
 /// Counts the releases that changed what a run plans or executes for the same config. Comparisons
 /// need it to tell such a change from a regression.
-inline constexpr int kResultMethod = 9;
+inline constexpr int kResultMethod = 10;
 /// Before this method, NCCL's `uneven_shards` was "grouped" unless the config said otherwise.
 inline constexpr int kMethodOfPaddingInPlace = 6;
 /// Before this method, the shipped configs had `priority: equal` where they have "own".
@@ -46,6 +47,8 @@ inline constexpr int kMethodOfOwnPriorities = 9;
 inline constexpr const char* kSearchLimitFlag = "search_limit";
 /// The flag of a case whose plan lacks_zero_waits().
 inline constexpr const char* kZeroWaitsFlag = "zero_waits_left_out";
+/// The flag of a job on CPUs whose collectives mostly compete with the layers for their cores.
+inline constexpr const char* kSendingComputesFlag = "sending_is_compute";
 /// In an NCCL sweep, this labels the cases that use the config's own `nccl` settings.
 inline constexpr const char* kUnswept = "unchanged";
 
@@ -266,7 +269,7 @@ struct CaseRecord {
     return {workload, batch, requested_ratio(ratio_fit), counted_compressor(ratio_fit)};
   }
   void set_ratio(const RatioTerms& terms) {
-    comm_ratio = terms.ratio();
+    comm_ratio = terms.is_extrapolated ? std::nullopt : terms.ratio();
     if (comm_ratio) collective_latency_ns = terms.latency_ns;
   }
 
@@ -324,6 +327,7 @@ struct Result {
 
 /// Returns whether the layers ran as real GEMMs, instead of waiting for their times.
 [[nodiscard]] bool has_real_compute(const Result& result);
+[[nodiscard]] DeviceKind device_of(const Result& result);
 
 /// These convert to JSON. NaN and infinity become null.
 [[nodiscard]] nlohmann::json to_json(const Calibration& calibration);

@@ -26,7 +26,7 @@ Screen screen_of_measured_jobs(const Result& first, const StepEvidence& evidence
                                     : overview_tables(cases, verdict, output_columns());
   std::ranges::move(nccl_tables(evidence, verdict), std::back_inserter(screen.tables));
   std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
-  screen.verdict = measured_verdict(evidence, verdict);
+  screen.verdict = measured_verdict(evidence, verdict, device_of(first));
   return screen;
 }
 

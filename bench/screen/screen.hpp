@@ -45,6 +45,7 @@ enum class Warning {
   kMissedRatio,
   kReplacedBuiltIn,
   kOversubscribed,
+  kSendingIsCompute,
   kHostBound,
   kSlowerCompute,
   kLoweredClocks,

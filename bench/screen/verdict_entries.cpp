@@ -32,8 +32,9 @@ std::string at_change(const std::optional<StepChange>& change) {
 class EntryWriter {
  public:
   EntryWriter(const StepEvidence& evidence, const StrategyVerdict& verdict,
-              const Headline& headline)
-      : evidence_(evidence),
+              const Headline& headline, DeviceKind device)
+      : device_(device),
+        evidence_(evidence),
         cases_(evidence.cases()),
         verdict_(verdict),
         headline_(headline),
@@ -162,8 +163,10 @@ class EntryWriter {
     if (headline_.compressor != "none" || !keeps_baseline() ||
         !std::ranges::all_of(baselines_, leaves_nothing_to_gain))
       return "";
-    return "The network is too fast for merging to matter: `mergewise run standard` slows it until "
-           "it does.";
+    return fmt::format(
+        "The network is too fast for merging to matter: `mergewise run papers_real{}` slows it "
+        "until it does.",
+        device_ == DeviceKind::kCuda ? " --device cuda" : "");
   }
 
   // With several jobs, every percentage is against DDP's default with the same compressor. One
@@ -184,6 +187,7 @@ class EntryWriter {
                        least == most ? least : least + " to " + most);
   }
 
+  DeviceKind device_;
   const StepEvidence& evidence_;
   std::span<const CaseRecord> cases_;
   const StrategyVerdict& verdict_;
@@ -212,12 +216,13 @@ std::string verdict_subject(const std::string& compressor) {
   return compressor == "none" ? "uncompressed" : compressor + " (lossy)";
 }
 
-ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdict& verdict) {
+ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdict& verdict,
+                               DeviceKind device) {
   const std::span<const CaseRecord> cases = evidence.cases();
   ScreenVerdict made{.baseline = baseline_name(cases, verdict)};
   for (const Headline& headline : verdict.headlines) {
     made.entries.push_back({.subject = verdict_subject(headline.compressor),
-                            .finding = EntryWriter(evidence, verdict, headline).text()});
+                            .finding = EntryWriter(evidence, verdict, headline, device).text()});
   }
   if (made.entries.empty() && std::ranges::any_of(cases, sends_nothing, &CaseRecord::flags))
     made.entries.push_back({.subject = "none", .finding = std::string(kOneRankText) + "."});

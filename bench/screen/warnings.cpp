@@ -137,6 +137,38 @@ class WarningFinder {
     return join(sentences, " ");
   }
 
+  // All cases of a job and compressor have the flag.
+  [[nodiscard]] std::string sending_is_compute() const {
+    std::vector<std::string> jobs;
+    for (std::size_t i = 0; i < cases_.size(); ++i) {
+      if (!has_row_flag(verdict_.rows[i], kSendingComputesFlag)) continue;
+      const std::string& compressor = cases_[i].compressor;
+      add_unless_present(jobs, job_name(cases_, verdict_, i) +
+                                   (compressor == "none" ? "" : " with " + compressor));
+    }
+    if (jobs.empty()) return "";
+    return fmt::format(
+        "In {}, sending is mostly work for the cores that also compute, so overlap gains little.",
+        join_with_and(jobs, kMaxWarnedNames));
+  }
+
+  // The remedy must be one that this run's config accepts.
+  [[nodiscard]] std::string host_bound(const Result& first) const {
+    const std::string finding =
+        on_flagged({kHostBoundFlag}, "In {}, the GPU waited for its host to launch its work.");
+    if (finding.empty()) return "";
+    const auto is_compressed = [](const CaseRecord& record) { return record.compressor != "none"; };
+    const auto has_fitted_batch = [](const CaseRecord& record) {
+      return record.ratio_fit && record.ratio_fit->by_batch;
+    };
+    const bool has_graphs = first.config->is_object() && first.config->value("graphs", false);
+    const bool takes_graphs = !has_graphs && std::ranges::none_of(cases_, is_compressed);
+    return fmt::format(
+        "{} Use a {}{}, and give each rank two CPUs.", finding,
+        std::ranges::all_of(cases_, has_fitted_batch) ? "longer `min_backward`" : "larger batch",
+        takes_graphs ? " or `graphs: true`" : "");
+  }
+
   [[nodiscard]] std::string slower_compute() const {
     CaseList found;
     double largest = 0;
@@ -148,6 +180,15 @@ class WarningFinder {
     if (found.empty()) return "";
     return fmt::format("In {}, the compute took up to {} longer than alone, so it hides more.",
                        names(found), percent_text(largest));
+  }
+
+  [[nodiscard]] std::string ended_searches() const {
+    const std::string finding = on_flagged(
+        {kSearchLimitFlag, "search_cut_short"},
+        "In {}, the search for the buckets ended early, so it may have missed better ones.");
+    const bool ran_out_of_time = std::ranges::any_of(
+        verdict_.rows, [](const CaseRow& row) { return has_row_flag(row, "search_cut_short"); });
+    return ran_out_of_time ? finding + " A large --budget gives it more time." : finding;
   }
 
   [[nodiscard]] std::string faster_than_eager() const {
@@ -308,10 +349,8 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
        find.on_flagged({"oversubscribed"},
                        "In {}, the ranks had more threads than their host has CPUs, so they may "
                        "have waited for each other.")},
-      {Warning::kHostBound,
-       find.on_flagged({kHostBoundFlag},
-                       "In {}, the GPU waited for its host to launch its work. Use a larger batch "
-                       "or `graphs: true`, and give each rank two CPUs.")},
+      {Warning::kSendingIsCompute, find.sending_is_compute()},
+      {Warning::kHostBound, find.host_bound(first)},
       {Warning::kSlowerCompute, find.slower_compute()},
       {Warning::kLoweredClocks,
        find.on_each_text(throttling_text, "In {}, the GPU's clocks were lowered by {}.")},
@@ -325,10 +364,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
        find.on_each_text(wasteful_compressor, "In {}, {} sends more bytes than no compression.")},
       {Warning::kOtherCompressorCosts, other_compressor_costs(first)},
       {Warning::kUncertainPlans, find.uncertain_plans()},
-      {Warning::kSearchGaveUp,
-       find.on_flagged({kSearchLimitFlag, "search_cut_short"},
-                       "In {}, the search for the buckets ended early, so it may have missed "
-                       "better ones.")},
+      {Warning::kSearchGaveUp, find.ended_searches()},
       {Warning::kWithoutZeroWaits,
        find.on_flagged({kZeroWaitsFlag},
                        "In {}, ZeRO's waits and its all-gather are left out of the time.")},

@@ -18,6 +18,7 @@
 
 #include "bench/strategies/explain.hpp"
 #include "bench/strategies/optimal_costs.hpp"
+#include "bench/strategies/optimal_idle.hpp"
 
 namespace mergewise {
 namespace {
@@ -137,17 +138,23 @@ std::vector<std::size_t> optimal_ends_any_cost(const TimeModel& model) {
 
 }  // namespace detail
 
+namespace {
+
+// The search gives every collective the time that it takes beside running layers.
+std::vector<std::size_t> searched_ends(const TimeModel& model) {
+  if (!model.only_transfers()) return detail::optimal_ends_general(model);
+  const LinearCost* line = model.dense_line();
+  return line != nullptr ? detail::optimal_ends_linear(model, *line)
+                         : detail::optimal_ends_any_cost(model);
+}
+
+}  // namespace
+
 MergePlan Optimal::do_plan(const Task& task) const {
   const TimeModel& model = task.model;
-  const LinearCost* line = model.dense_line();
-  std::vector<std::size_t> ends;
-  if (!model.only_transfers()) {
-    ends = detail::optimal_ends_general(model);
-  } else if (line != nullptr) {
-    ends = detail::optimal_ends_linear(model, *line);
-  } else {
-    ends = detail::optimal_ends_any_cost(model);
-  }
+  std::vector<std::size_t> ends = searched_ends(model);
+  if (model.has_idle_costs())
+    ends = detail::best_improved(model, {ends, searched_ends(model.when_idle())});
   if (task.decisions != nullptr) *task.decisions = explain_by_toggling(model, ends);
   return plan_from_ends(id(), ends, model.collective());
 }

@@ -17,7 +17,8 @@ namespace mergewise {
 /// memory, and O(L) time for a linear cost of uncompressed gradients or O(L^2) for any other.
 /// If packing, compression, decompression or updates cost time too, the state is a Pareto front.
 /// That takes O(L^2) time on real models, but exponential time at worst. It throws UnsupportedError
-/// if it reaches its limit of steps.
+/// if it reaches its limit of steps. If the model has_idle_costs(), the plan is the best that a
+/// local search finds from two exact solutions, and is not proven optimal.
 class Optimal final : public Strategy {
  private:
   [[nodiscard]] std::string do_id() const override { return "optimal"; }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/compute/convolution_plan.hpp"
 
+#include "kernels/compute/operand_places.hpp"
+
 #include <algorithm>
 
 namespace mergewise {
@@ -18,42 +20,29 @@ MemorySweep in_vectors(const MemorySweep& sweep) {
   const auto whole = [&](std::int64_t elements) {
     return (std::min(std::max(elements, kMinPeriod), sweep.floats) + 7) / 8 * 8;
   };
-  return {whole(sweep.floats), whole(sweep.read_period), whole(sweep.written_period)};
+  return {.floats = whole(sweep.floats),
+          .read_period = whole(sweep.read_period),
+          .written_period = whole(sweep.written_period),
+          .saved_floats = sweep.saved_floats / 8 * 8};
 }
-
-std::int64_t padded_tensor(std::int64_t elements) { return (elements + 127) / 128 * 128; }
 
 }  // namespace
 
-ConvolutionPlan::ConvolutionPlan(const Convolution& shape)
-    : w(padded_tensor(shape.inputs())),
-      dy(w + padded_tensor(shape.weights())),
-      input_elements(dy + shape.outputs()),
-      output_elements(std::max(dy, shape.outputs())),
-      workspace(std::clamp(kWorkspacePerElement * input_elements, kMinWorkspace, kMaxWorkspace)) {}
+Bytes convolution_workspace(const Convolution& shape) {
+  const std::int64_t elements = shape.inputs() + shape.weights() + shape.outputs();
+  return std::clamp(kWorkspacePerElement * elements, kMinWorkspace, kMaxWorkspace);
+}
 
 GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn, DType stored,
-                       std::int64_t min_rows) {
-  GemmPlan plan = make_gemm_plan(layers, min_rows);
-  plan.input_floats = plan.output_floats = 0;
-  const auto make_room = [&plan](std::int64_t inputs, std::int64_t outputs, DType dtype) {
-    plan.input_floats = std::max(plan.input_floats, (inputs * size_of(dtype) + 3) / 4);
-    plan.output_floats = std::max(plan.output_floats, (outputs * size_of(dtype) + 3) / 4);
-  };
+                       Bytes cache_bytes, std::int64_t min_rows) {
+  GemmPlan plan = unplaced_plan(layers, min_rows);
   for (auto* const passes : {&plan.forward, &plan.backward}) {
-    for (GemmPass& pass : *passes) {
-      pass.sweep = in_vectors(pass.sweep);
-      // Embeddings stay in fp32, as under autocast.
-      make_room(pass.input_floats(), pass.output_floats(),
-                pass.lookup.positions > 0 ? DType::kFloat32 : stored);
-    }
+    for (GemmPass& pass : *passes) pass.sweep = in_vectors(pass.sweep);
   }
+  place_operands(plan, layers, {.cache_bytes = cache_bytes, .stored = stored, .cudnn = cudnn});
   for (const LayerWork& work : layers) {
-    if (!cudnn || !work.convolution) continue;
-    const ConvolutionPlan needs(*work.convolution);
-    // A transposed convolution has the same three tensors.
-    make_room(needs.input_elements, needs.output_elements, stored);
-    plan.workspace = std::max(plan.workspace, needs.workspace);
+    if (cudnn && work.convolution)
+      plan.workspace = std::max(plan.workspace, convolution_workspace(*work.convolution));
   }
   return plan;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Places the tensors of a convolution in the input and output buffers that all layers share.
+// Plans the replay of layers on a GPU, where convolutions may run through cuDNN.
 #pragma once
 
 #include "bench/core/dtype.hpp"
@@ -10,24 +10,18 @@
 
 namespace mergewise {
 
-/// Offsets in elements, which are aligned to 256 bytes in every precision. X is at the start of the
-/// inputs. Y and dX are at the start of the outputs, where dW has the offset of W.
-struct ConvolutionPlan {
-  explicit ConvolutionPlan(const Convolution& shape);
+/// Returns the most that an algorithm of cuDNN may use for this convolution.
+[[nodiscard]] Bytes convolution_workspace(const Convolution& shape);
 
-  std::int64_t w;
-  std::int64_t dy;
-  std::int64_t input_elements;
-  std::int64_t output_elements;
-  Bytes workspace;  ///< the most that an algorithm may use
-};
-
+/// An H100's L2 cache stands in where no GPU can be asked.
+inline constexpr Bytes kAssumedGpuCache = Bytes{50} << 20;
 inline constexpr Bytes kCublasWorkspace = Bytes{32} << 20;  ///< NVIDIA's advice for Hopper
 
 /// Plans the layers as GEMMs for a GPU. With `cudnn`, its buffers also suffice for cuDNN. Their
 /// sizes count floats, each of which holds two elements if `stored` has 16 bits.
 [[nodiscard]] GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn,
                                      DType stored = DType::kFloat32,
+                                     Bytes cache_bytes = kAssumedGpuCache,
                                      std::int64_t min_rows = kMinGpuRows);
 
 }  // namespace mergewise

@@ -16,8 +16,8 @@ namespace mergewise {
 /// layers whose backward work makes tensor i ready.
 /// A layer with GEMMs runs them. A convolution runs as an implicit GEMM, in blocks of rows that
 /// cover as much memory as its activations. An embedding gathers rows and scatters gradients. Any
-/// other layer reads half of its bytes and writes the other half. All layers share one input buffer
-/// and one output buffer, each sized for the largest need.
+/// other layer reads half of its bytes and writes the other half. Weights, saved activations and
+/// weight gradients come from memory, and not from the cache.
 /// The result must outlive the work that it enqueued. Throws BackendError with the size, before
 /// anything runs, if the buffers exceed the free memory of the machine or its cgroup. Throws
 /// UnsupportedError if a GEMM exceeds BLAS's 32-bit dimensions.

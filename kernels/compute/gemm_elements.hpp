@@ -38,11 +38,19 @@ MERGEWISE_HD inline SweepPart next_part(const MemorySweep& sweep, const SweepPar
   SweepPart part{last.read + last.floats, last.written + last.floats, sweep.floats - done, done};
   if (part.read == sweep.read_period) part.read = 0;
   if (part.written == sweep.written_period) part.written = 0;
-  const std::int64_t to_read = sweep.read_period - part.read;
+  const std::int64_t read_end =
+      part.read < sweep.saved_floats ? sweep.saved_floats : sweep.read_period;
+  const std::int64_t to_read = read_end - part.read;
   const std::int64_t to_write = sweep.written_period - part.written;
   if (part.floats > to_read) part.floats = to_read;
   if (part.floats > to_write) part.floats = to_write;
   return part;
+}
+
+/// Returns the offset in the inputs at which a part is read.
+MERGEWISE_HD inline std::int64_t read_offset(const MemorySweep& sweep, const SweepPart& part) {
+  return part.read < sweep.saved_floats ? sweep.saved_begin + part.read
+                                        : part.read - sweep.saved_floats;
 }
 
 }  // namespace mergewise

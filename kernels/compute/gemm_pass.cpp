@@ -45,8 +45,8 @@ void scatter_add(const TableLookup& lookup, const float* rows, float* table) {
 // Not a plain copy: the compiler would call memcpy, whose streaming stores move fewer bytes.
 void sweep_memory(const MemorySweep& sweep, const float* inputs, float* outputs) {
   for (SweepPart part = next_part(sweep); part.floats > 0; part = next_part(sweep, part)) {
-    const float* from = inputs + part.read;
-    float* to = outputs + part.written;
+    const float* from = inputs + read_offset(sweep, part);
+    float* to = outputs + sweep.written_begin + part.written;
     for (std::int64_t i = 0; i < part.floats; ++i) to[i] = 0.5F * from[i];
   }
 }
@@ -56,9 +56,9 @@ void sweep_memory(const MemorySweep& sweep, const float* inputs, float* outputs)
 void run_gemm_pass(const GemmPass& pass, const float* inputs, float* outputs) {
   for (const GemmCall& call : pass.gemms) run_gemm(call, inputs, outputs);
   if (pass.lookup.scatter) {
-    scatter_add(pass.lookup, inputs, outputs);
+    scatter_add(pass.lookup, inputs + pass.lookup.read_begin, outputs + pass.lookup.written_begin);
   } else {
-    gather(pass.lookup, inputs, outputs);
+    gather(pass.lookup, inputs + pass.lookup.read_begin, outputs + pass.lookup.written_begin);
   }
   sweep_memory(pass.sweep, inputs, outputs);
 }

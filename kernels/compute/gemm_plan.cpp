@@ -2,6 +2,7 @@
 #include "kernels/compute/gemm_plan.hpp"
 
 #include "bench/core/error.hpp"
+#include "kernels/compute/operand_places.hpp"
 
 #include <fmt/format.h>
 
@@ -14,33 +15,6 @@ namespace {
 constexpr Bytes kFloat = static_cast<Bytes>(sizeof(float));
 // Each swept float is read once and written once.
 constexpr Bytes kSweptTraffic = 2 * kFloat;
-// Sizes saturate at this value. It exceeds any machine's memory, yet a sum of several such sizes in
-// bytes does not overflow.
-constexpr std::int64_t kSaturatedFloats = std::int64_t{1} << 57;
-// Operands begin at multiples of a cache line.
-constexpr std::int64_t kAlignment = 16;
-
-std::int64_t floats(std::int64_t each, std::int64_t count = 1) {
-  return each > kSaturatedFloats / std::max<std::int64_t>(count, 1) ? kSaturatedFloats
-                                                                    : each * count;
-}
-
-std::int64_t aligned(std::int64_t place) {
-  return (place + kAlignment - 1) / kAlignment * kAlignment;
-}
-
-// The end offset of each operand, over all stored GEMMs.
-struct Ends {
-  std::int64_t x = 0;
-  std::int64_t w = 0;
-  std::int64_t y = 0;
-};
-
-Ends ends_of(const GemmCall& call) {
-  return {floats(call.x_floats(), call.stored()),
-          call.w_begin + floats(call.w_floats(), call.stored()),
-          call.y_begin + floats(call.y_floats(), call.stored())};
-}
 
 GemmCall make_gemm_call(const LayerWork& work, const Gemm& gemm, std::int64_t min_rows) {
   constexpr std::int64_t kLargest = std::numeric_limits<int>::max();
@@ -66,41 +40,15 @@ GemmCall make_gemm_call(const LayerWork& work, const Gemm& gemm, std::int64_t mi
   return call;
 }
 
-// The operands' offsets. A layer's GEMMs run one after the other, so they all use the same ones.
-struct OperandOffsets {
-  std::int64_t w = 0;   // in the inputs, after X
-  std::int64_t dy = 0;  // in the inputs, after W
-  std::int64_t dw = 0;  // in the outputs, after dX
-};
-
-OperandOffsets offsets_for(const std::vector<GemmCall>& gemms) {
-  Ends longest;
-  for (const GemmCall& call : gemms) {
-    const Ends ends = ends_of(call);
-    longest.x = std::max(longest.x, ends.x);
-    longest.w = std::max(longest.w, ends.w);
-  }
-  OperandOffsets offsets;
-  offsets.w = aligned(longest.x);
-  offsets.dy = offsets.w + aligned(longest.w);
-  offsets.dw = offsets.w;
-  return offsets;
-}
-
 // Returns the GEMMs of the weight gradient and the input gradient, in LayerWork's order.
-std::vector<GemmCall> backward_gemms(const std::vector<GemmCall>& forward,
-                                     const OperandOffsets& offsets, const LayerWork& work) {
+std::vector<GemmCall> backward_gemms(const std::vector<GemmCall>& forward, const LayerWork& work) {
   std::vector<GemmCall> backward;
   for (auto gemm_call = forward.rbegin(); gemm_call != forward.rend(); ++gemm_call) {
     GemmCall call = *gemm_call;
-    call.y_begin = offsets.dy;
     call.role = GemmRole::kWeightGradient;
-    call.w_begin = work.input_gradient ? offsets.dw : 0;
     if (work.weight_gradient) backward.push_back(call);
-    if (!work.input_gradient) continue;
     call.role = GemmRole::kInputGradient;
-    call.w_begin = offsets.w;
-    backward.push_back(call);
+    if (work.input_gradient) backward.push_back(call);
   }
   return backward;
 }
@@ -111,9 +59,7 @@ void add_gemms(const LayerWork& work, std::int64_t min_rows, GemmPass& forward,
     if (gemm.m <= 0 || gemm.n <= 0 || gemm.k <= 0 || gemm.count <= 0) continue;
     forward.gemms.push_back(make_gemm_call(work, gemm, min_rows));
   }
-  const OperandOffsets offsets = offsets_for(forward.gemms);
-  for (GemmCall& call : forward.gemms) call.w_begin = offsets.w;
-  backward.gemms = backward_gemms(forward.gemms, offsets, work);
+  backward.gemms = backward_gemms(forward.gemms, work);
 }
 
 void add_lookups(const LayerWork& work, GemmPass& forward, GemmPass& backward) {
@@ -138,6 +84,12 @@ void add_sweeps(const LayerWork& work, GemmPass& forward, GemmPass& backward) {
   const std::int64_t outputs = work.output_elements;
   forward.sweep = make_sweep(work.forward_bytes, inputs, outputs);
   backward.sweep = make_sweep(work.backward_bytes, inputs + outputs, inputs);
+  const bool saves_its_input = work.kind != LayerKind::kAdd && work.kind != LayerKind::kConcat;
+  if (!saves_its_input) return;
+  const double saved_share =
+      inputs > 0 ? static_cast<double>(inputs) / static_cast<double>(inputs + outputs) : 0.5;
+  backward.sweep.saved_floats =
+      static_cast<std::int64_t>(saved_share * static_cast<double>(backward.sweep.read_period));
 }
 
 void add_layer(const LayerWork& work, std::int64_t min_rows, GemmPlan& plan) {
@@ -164,7 +116,7 @@ double GemmCall::flops() const {
 BlasCall GemmCall::block(std::int64_t row) const {
   const int rows = static_cast<int>(std::min<std::int64_t>(block_rows, m - row));
   // Only the first rows of X exist, and serve all blocks.
-  const Operand x{.begin = 0, .step = x_floats(), .row_floats = k};
+  const Operand x{.begin = x_begin, .step = x_floats(), .row_floats = k};
   const Operand w{.begin = w_begin, .step = w_floats(), .row_floats = k};
   const Operand y{.begin = y_begin + row * n, .step = y_floats(), .row_floats = n};
   const auto transpose = [](Operand operand) {
@@ -188,46 +140,18 @@ double GemmPass::flops() const {
   return sum;
 }
 
-std::int64_t GemmPass::input_floats() const {
-  const std::int64_t rows = lookup.scatter ? lookup.positions : lookup.rows;
-  std::int64_t needed = std::max(floats(lookup.width, rows), floats(sweep.read_period));
-  for (const GemmCall& call : gemms) {
-    const Ends ends = ends_of(call);  // X first, then W, then Y
-    needed = std::max(needed, call.role == GemmRole::kForward ? ends.w : ends.y);
-  }
-  return needed;
-}
-
-std::int64_t GemmPass::output_floats() const {
-  const std::int64_t rows = lookup.scatter ? lookup.rows : lookup.positions;
-  std::int64_t needed = std::max(floats(lookup.width, rows), floats(sweep.written_period));
-  for (const GemmCall& call : gemms) {
-    const Ends ends = ends_of(call);
-    if (call.role == GemmRole::kForward) needed = std::max(needed, ends.y);
-    if (call.role == GemmRole::kInputGradient) needed = std::max(needed, ends.x);
-    if (call.role == GemmRole::kWeightGradient) needed = std::max(needed, ends.w);
-  }
-  return needed;
-}
-
 Bytes GemmPlan::memory() const { return (input_floats + output_floats) * kFloat + workspace; }
 
-GemmPlan make_gemm_plan(const std::vector<LayerWork>& layers, std::int64_t min_rows) {
+GemmPlan unplaced_plan(const std::vector<LayerWork>& layers, std::int64_t min_rows) {
   GemmPlan plan;
-  std::int64_t largest = 0;
-  for (const LayerWork& work : layers) {
-    add_layer(work, min_rows, plan);
-    const GemmPass& forward = plan.forward.back();
-    const GemmPass& backward = plan.backward.back();
-    const std::int64_t inputs = std::max(forward.input_floats(), backward.input_floats());
-    const std::int64_t outputs = std::max(forward.output_floats(), backward.output_floats());
-    plan.input_floats = std::max(plan.input_floats, inputs);
-    plan.output_floats = std::max(plan.output_floats, outputs);
-    if (inputs + outputs > largest) {
-      largest = inputs + outputs;
-      plan.largest_layer = work.layer;
-    }
-  }
+  for (const LayerWork& work : layers) add_layer(work, min_rows, plan);
+  return plan;
+}
+
+GemmPlan make_gemm_plan(const std::vector<LayerWork>& layers, std::int64_t min_rows,
+                        Bytes cache_bytes) {
+  GemmPlan plan = unplaced_plan(layers, min_rows);
+  place_operands(plan, layers, {.cache_bytes = cache_bytes});
   return plan;
 }
 

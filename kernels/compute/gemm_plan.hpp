@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Describes the work of the compute mode `gemm` as plain data. Each layer becomes BLAS calls, an
-// embedding lookup or a memory sweep, on an input and an output buffer that all layers share.
+// embedding lookup or a memory sweep, on operands in one input and one output buffer.
 #pragma once
 
 #include "bench/core/units.hpp"
+#include "bench/device/host/host_memory.hpp"
 #include "workloads/layer_work.hpp"
 
 #include <cstdint>
@@ -51,8 +52,9 @@ struct GemmCall {
   int k = 0;
   int block_rows = 0;      ///< 1..m; one call of BLAS for each block
   std::int64_t count = 1;  ///< a convolution's groups, each with its own X, W and Y
-  /// The matrices of a batch are consecutive. X begins at offset 0, and W and Y at these offsets.
-  /// The matrix that the role writes is in the outputs, and the other two are in the inputs.
+  /// The matrices of a batch are consecutive, from these offsets on. The matrix that the role
+  /// writes is in the outputs, and the other two are in the inputs.
+  std::int64_t x_begin = 0;
   std::int64_t w_begin = 0;
   std::int64_t y_begin = 0;
   /// If this is positive, only that many GEMMs of the batch have matrices, which the others reuse.
@@ -76,14 +78,21 @@ struct TableLookup {
   std::int64_t positions = 0;  ///< rows that are looked up; 0: no look-up
   bool scatter = false;  ///< If true, rows are added to a zeroed table of gradients. Otherwise they
                          ///< are gathered.
+  std::int64_t read_begin = 0;  ///< the offset in the inputs
+  std::int64_t written_begin = 0;
 };
 
-/// A memory-bound layer. It reads `floats` floats and writes as many, from the start of each
-/// buffer. It wraps around after each period, which is the size of the layer's activations.
+/// A memory-bound layer. It reads `floats` floats and writes as many. It wraps around after each
+/// period, which is the size of the layer's activations.
 struct MemorySweep {
   std::int64_t floats = 0;
   std::int64_t read_period = 0;     ///< 1..floats
   std::int64_t written_period = 0;  ///< 1..floats
+  /// A read period starts with this many floats of saved activations, which lie at `saved_begin`.
+  /// Its other floats lie at the start of the inputs.
+  std::int64_t saved_floats = 0;
+  std::int64_t saved_begin = 0;
+  std::int64_t written_begin = 0;
 };
 
 /// The forward or backward work of one layer: GEMMs, a lookup or a sweep.
@@ -96,14 +105,12 @@ struct GemmPass {
     return gemms.empty() && lookup.positions == 0 && sweep.floats == 0;
   }
   [[nodiscard]] double flops() const;
-  [[nodiscard]] std::int64_t input_floats() const;   ///< the input size that it needs
-  [[nodiscard]] std::int64_t output_floats() const;  ///< the output size that it needs
 };
 
 struct GemmPlan {
   std::vector<GemmPass> forward;  ///< by layer
   std::vector<GemmPass> backward;
-  std::int64_t input_floats = 0;  ///< the largest input size of any pass
+  std::int64_t input_floats = 0;  ///< the size of the buffer
   std::int64_t output_floats = 0;
   std::string largest_layer;  ///< the layer that needs the most memory
   Bytes workspace = 0;        ///< for cuDNN
@@ -117,11 +124,16 @@ inline constexpr std::int64_t kMinHostRows = 256;
 /// cache, which makes such a convolution slower than cuDNN's.
 inline constexpr std::int64_t kMinGpuRows = 16384;
 
-/// Plans the replay of the layers, with the FLOPs that each LayerWork specifies. A layer reads its
-/// inputs, its weight and the gradient of its outputs. It writes its outputs, or the gradients of
-/// its inputs and weight. GEMMs with a dimension of 0 are left out. Throws UnsupportedError with
-/// the layer's name if a GEMM exceeds BLAS's 32-bit dimensions.
+/// Returns the passes of the layers, with the FLOPs that each LayerWork specifies, but without any
+/// offset or buffer size. A layer reads its inputs, its weight and the gradient of its outputs. It
+/// writes its outputs, or the gradients of its inputs and weight. GEMMs with a dimension of 0 are
+/// left out. Throws UnsupportedError with the layer's name if a GEMM exceeds BLAS's 32-bit
+/// dimensions.
+[[nodiscard]] GemmPlan unplaced_plan(const std::vector<LayerWork>& layers, std::int64_t min_rows);
+
+/// Plans the replay on a CPU whose last-level cache has `cache_bytes`. Throws like unplaced_plan().
 [[nodiscard]] GemmPlan make_gemm_plan(const std::vector<LayerWork>& layers,
-                                      std::int64_t min_rows = kMinHostRows);
+                                      std::int64_t min_rows = kMinHostRows,
+                                      Bytes cache_bytes = last_level_cache());
 
 }  // namespace mergewise

@@ -17,6 +17,7 @@ FLAGS = {
     "faster_than_eager": "computes far faster than eager PyTorch",
     "too_large_to_train": "batch too large to train",
     "oversubscribed": "more threads than CPUs",
+    "sending_is_compute": "sending competes with compute",
     "host_bound": "GPU waited for its host",
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
@@ -26,7 +27,7 @@ FLAGS = {
     "compression_modelled": "compression costs are modeled",
     "costs_measured": "collective costs are measured",
     "costs_scaled": "collective costs are scaled, not measured",
-    "search_cut_short": "the budget ended its search",
+    "search_cut_short": "its search ran out of time",
     "search_limit": "its search for the optimum reached its limit",
     "plan_sensitive": "plan depends on uncertain costs",
     "zero_waits_left_out": "ZeRO's waits and its all-gather are left out",
@@ -302,7 +303,12 @@ def _flag_banners(result):
         "host_bound": (
             "The GPU waited for its host",
             "Enqueueing a step took about as long as the step, so the host set the pace. That wait hides no "
-            "communication. Use a larger batch or CUDA graphs, and give each rank two CPUs.",
+            "communication. Use a larger batch, and give each rank two CPUs.",
+        ),
+        "sending_is_compute": (
+            "Sending is mostly compute",
+            "The collectives need the cores that also run the layers, and wait little for the link. Overlap therefore "
+            "gains little.",
         ),
         "machine_bound": (
             "Machine-bound",

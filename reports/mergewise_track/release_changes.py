@@ -22,7 +22,7 @@ class Change(NamedTuple):
 
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
 MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster or an update")
-WORK_CHANGED = Change("a release of Mergewise changed the work on the GPU")
+WORK_CHANGED = Change("a release of Mergewise changed the work of its step")
 PREDICTION_CHANGED = Change("its step is judged against its prediction, which a release of Mergewise changed")
 CLOCK_CHANGED = Change("only one side has virtual times", remedy="measure both sides on real GPUs")
 RULE_CHANGED = Change(

@@ -185,3 +185,18 @@ def test_a_ratio_job_without_a_batch_has_32_unless_its_shapes_are_fixed(program,
         if model != "resnet18":  # A built-in model needs a batch or a ratio in its entry.
             assert batches(command, config(), *ratio) == {batch}
     assert batches("run", "--model", model, "--gpu", "v100", "--batch", 2, *ratio) == {2}
+
+
+def test_a_run_of_only_compressed_cases_times_no_dense_model_and_prints_no_ratio(program, make_config):
+    config = make_config(tensors=[(4_000_000, 1)], strategies=["omgs"], compressors=["topk"], iterations=FEW)
+    done = program.run("run", config)
+    assert done.returncode == 0, done.stderr
+    result = result_of(Path("out/small"))
+    sizes = [
+        point["bytes"]
+        for curve in result["calibrations"]
+        if curve["collective"] == "all_reduce"
+        for point in curve["points"]
+    ]
+    assert 0 < max(sizes) < 400_000
+    assert "comm_ratio" not in workloads(result)[0] and "as long as the backward pass" not in done.stdout

@@ -126,3 +126,20 @@ def test_only_the_timed_steps_have_a_range_with_their_case(profiled, make_config
     for events in ranks:
         steps = Counter(text for text, _, _ in ranges_of(events, "mw-compute") if text.startswith("step of "))
         assert steps == {f"step of small, batch 2, {case['strategy']}, none": len(case["samples_ns"]) for case in cases}
+
+
+@pytest.mark.parametrize(("words", "level"), [
+    (["--nvtx", "ci"], "groups"), (["ci", "--nvtx"], "groups"), (["--nvtx", "layers", "ci"], "layers"), (["ci"], "off")])
+def test_the_flag_needs_no_level_and_leaves_the_config_alone(program, words, level):
+    config = program.json("run", "--dry-run", "--json", *words)["config"]
+    assert (config["name"], config["nvtx"]) == ("ci", level)
+
+
+@pytest.mark.parametrize(("keys", "flags", "has_ranges"), [
+    ({}, [], True), ({}, ["--nvtx", "off"], False), ({"nvtx": "off"}, [], False)])
+def test_nsight_systems_gets_ranges_unless_the_user_chose_a_level(program, make_config, tmp_path, keys, flags, has_ranges):
+    done = program.run("run", make_config(strategies=["single"], **keys), "--out", tmp_path / "out", *flags,
+                       NSYS_PROFILING_SESSION_ID="1", NVTX_INJECTION64_PATH=str(need_nvtx_recorder(program.path)),
+                       MERGEWISE_NVTX_RECORD=str(tmp_path))
+    assert done.returncode == 0, done.stderr
+    assert any("collective, group 0" in file.read_text() for file in tmp_path.glob("*.jsonl")) == has_ranges

@@ -71,3 +71,39 @@ def test_no_plan_is_reported_as_faster_than_the_optimum(program: Any, tmp_path: 
     file = write_profile(tmp_path, tensors=tensors, unpack=PER_BYTE, queueing_ns=100)
     plan = program.json("plan", "--profile", file, "--strategy", "wfbp", "--json")
     assert (plan["iteration_ns"], plan["gap"]) == pytest.approx((45 + 60 + 20, 0))
+
+
+IDLE_COSTS = {
+    "all_reduce": {"variants": {"back_to_back": PER_BYTE, "beside_compute": PER_BYTE | {"b_ns_per_byte": 2}}},
+    "queueing_ns": 0,
+    "has_idle_costs": True,
+}
+
+
+@pytest.mark.parametrize(
+    ("strategy", "keys", "step_ns"),
+    [
+        # The only all-reduce starts when the layers have ended, at 75.
+        ("single", {}, 135),
+        ("single", {"has_idle_costs": False}, 195),
+        # The first all-reduce starts at 55, and loses 20 to the layers. The others take 20 each.
+        ("wfbp", {}, 135),
+    ],
+)
+def test_a_collective_shares_the_cores_only_while_layers_run(
+    program: Any, tmp_path: Path, strategy: str, keys: dict[str, Any], step_ns: int
+) -> None:
+    file = write_profile(tmp_path, **IDLE_COSTS | keys)
+    plan = program.json("plan", "--profile", file, "--json", "--strategy", strategy)
+    assert plan["iteration_ns"] == pytest.approx(step_ns) and plan["bound_ns"] <= step_ns
+
+
+def test_the_merge_rule_uses_a_latency_that_the_job_has_shown_to_be_shorter(program: Any, tmp_path: Path) -> None:
+    """The gradients come 10 apart. MG-WFBP merges two of them if the latency is longer."""
+
+    def buckets(queueing_ns: int) -> int:
+        cost = {"model": "linear", "a_ns": 15, "b_ns_per_byte": 0.01}
+        file = write_profile(tmp_path, all_reduce=cost, queueing_ns=queueing_ns)
+        return len(program.json("plan", "--profile", file, "--strategy", "mg_wfbp", "--json")["groups"])
+
+    assert (buckets(0), buckets(-10)) == (1, 3)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from mergewise_track.readers.mergewise_json import _CLUSTER_BATCHES
+from mergewise_track.readers.methods import CLUSTER_BATCHES
 
 OLD = Path(__file__).resolve().parents[1] / "golden/old_results/b025aeb5/table.json"
 
@@ -55,7 +55,7 @@ def test_a_history_starts_again_for_the_changed_plans(mergewise, results):
     assert outcome(mergewise("history check --json")) == (0, ["same", *["not comparable"] * 2])
 
 
-@pytest.mark.parametrize("batches", [(64, 64), (32, _CLUSTER_BATCHES["resnet50"][1])])
+@pytest.mark.parametrize("batches", [(64, 64), (32, CLUSTER_BATCHES["resnet50"][1])])
 def test_changed_work_on_gpus_is_not_comparable(mergewise, results, batches):
     for result, batch in zip(results, batches, strict=True):
         result["environment"]["gpu"] = {"name": "H100"}
@@ -73,7 +73,7 @@ def test_changed_work_on_gpus_is_not_comparable(mergewise, results, batches):
 def test_the_tracker_knows_the_batches_of_the_shipped_config():
     shipped = yaml.safe_load((OLD.parents[4] / "configs/cluster.yaml").read_text())["workloads"]
     batches = {job["model"]: job["batch"] for job in shipped if "comm_ratio" not in job}
-    assert batches == {name: new for name, (_, new) in _CLUSTER_BATCHES.items()}
+    assert batches == {name: new for name, (_, new) in CLUSTER_BATCHES.items()}
 
 
 def test_only_the_corrected_inputs_excuse_another_prediction(mergewise):
@@ -131,5 +131,18 @@ def test_method_8_excuses_what_it_changed(mergewise, results, strategy, options,
         case["workload"]["slowed_link"] = {"factor": 9, "latency_ns": 1e5, "ns_per_byte": 1}
     runs("old", result | {"method": 7}, 4)
     case["plan"]["groups"][-1] += change != "slowed link"
-    runs("new", result, 4, (strategy,))
+    runs("new", result | {"method": 9}, 4, (strategy,))
     assert outcome(mergewise("compare old new --json"))[1] == ["not comparable" if excused else "slower"]
+
+
+@pytest.mark.parametrize(("mode", "verdict"), [("gemm", "not comparable"), ("timed", "slower")])
+def test_own_operands_excuse_only_real_layers(mergewise, results, mode, verdict):
+    result = results[1]
+    result["cases"] = [case for case in result["cases"] if case["strategy"] == "ddp"]
+    result["config"]["compute"] = {"mode": mode}
+    for file in runs("old", result | {"method": 9}, 9) + runs("new", result, 3, ("ddp",)):
+        assert mergewise("history add", file, "--label", file.parent.name + file.stem).code == 0
+    mergewise("history baseline old0")
+    for command in ("compare old new --json", "history check --json"):
+        code, verdicts = outcome(mergewise(command))
+        assert (code == 1) == (verdict == "slower") and set(verdicts) - {"unclear"} == {verdict}

@@ -67,17 +67,27 @@ std::vector<WorkloadConfig> with_ratios(const std::vector<WorkloadConfig>& model
   return all;
 }
 
-std::string remedy_for_skipped(const std::vector<CaseRecord>& cases) {
+std::string remedy_for_skipped(DeviceKind device, const std::vector<CaseRecord>& cases) {
+  const bool on_gpus = device == DeviceKind::kCuda;
   std::set<double> reachable;
   for (const CaseRecord& record : cases) {
     if (record.ratio_fit && record.ratio_fit->reachable >= 1e-3)
       reachable.insert(std::min(record.ratio_fit->reachable, 1e3));
   }
-  if (!reachable.empty()) return try_with("--comm-ratio", fmt::format("{:g}", *reachable.begin()));
+  const char* const device_flag = on_gpus ? " --device cuda" : "";
+  if (!reachable.empty()) {
+    const std::string lower = try_with("--comm-ratio", fmt::format("{:g}", *reachable.begin()));
+    return on_gpus ? lower + ", or `mergewise run papers_real --device cuda`, which slows the link"
+                   : lower;
+  }
   if (std::ranges::all_of(cases, [](const CaseRecord& record) { return record.ranks == 1; }))
-    return try_with("--ranks", "2");
-  return "leave `comm_ratio` out of the config, or measure a model as it is with `mergewise run "
-         "--model resnet50 --batch 32`";
+    return on_gpus ? "start more ranks, or let one GPU emulate its peers with `mergewise run "
+                     "papers_real --device cuda`"
+                   : try_with("--ranks", "2");
+  return fmt::format(
+      "leave `comm_ratio` out of the config, or measure a model as it is with `mergewise run "
+      "--model resnet50 --batch 32{}`",
+      device_flag);
 }
 
 }  // namespace mergewise

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/config/run_config.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/result/result.hpp"
 
 #include <string>
@@ -28,6 +29,7 @@ void use_ratios_in_config(std::vector<WorkloadConfig>& workloads, const std::vec
 
 /// Returns a clause that says how to get a job in place of these skipped ones. It has this
 /// process's command line with another ratio, or with a second rank.
-[[nodiscard]] std::string remedy_for_skipped(const std::vector<CaseRecord>& cases);
+[[nodiscard]] std::string remedy_for_skipped(DeviceKind device,
+                                             const std::vector<CaseRecord>& cases);
 
 }  // namespace mergewise

@@ -81,6 +81,16 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
   return notes;
 }
 
+// Applies `link.only_on_one_gpu`, once the device and the ranks are known.
+void choose_link(RunConfig& config) {
+  if (!config.link || !config.link->only_on_one_gpu) return;
+  if (is_gpu(config.device) && max_ranks(config) == 1) {
+    config.link->ranks = std::max(config.link->ranks, 2);
+  } else {
+    config.link.reset();
+  }
+}
+
 // Applies `compute_on_gpus`. The result then stores only the compute that was used.
 std::vector<std::string> choose_compute(RunSource& source) {
   RunConfig& config = source.config;
@@ -212,7 +222,8 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
                                const std::string& out) {
   const auto local = local_launch();
   SessionOptions options{local ? local->out.string() : out, arguments.format};
-  options.remedy_for_skipped = remedy_for_skipped;
+  options.remedy_for_skipped =
+      std::bind_front(remedy_for_skipped, device_kind(source.config.device));
   options.resume = arguments.resume;
   options.verbose = arguments.verbose;
   options.is_one_of_launches = arguments.launches > 1;
@@ -252,6 +263,7 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
     note({fmt::format("--out is a directory, so the result will be {}/result.json", out)});
   const int ranks = source.stored ? stored_ranks(arguments, identity, *source.stored)
                                   : choose_ranks(arguments, identity, config);
+  choose_link(config);
   // A missing device gives one message here, and no rank waits for another.
   check_device_rules(config);
   arguments.dry_run ? check_overrides(config) : check_backend(config);

@@ -43,8 +43,8 @@ void add_benchmark_options(CLI::App& command, RunArguments& arguments) {
                     "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "
                     "to all GPUs, without its emulated link");
   command.add_option("--nvtx", arguments.nvtx,
-                     "NVTX ranges for profilers: off, groups (buckets) or layers; overrides the "
-                     "config (docs/nsight.md)");
+                     "NVTX ranges for profilers: off, groups (buckets) or layers. Without a level, "
+                     "and under Nsight Systems, it is groups (docs/nsight.md)");
   add_model_options(command, arguments.model, &arguments.lists);
   add_accumulation_option(command, arguments.model);
 }

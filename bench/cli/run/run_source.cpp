@@ -15,6 +15,7 @@
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
 #include "bench/measure/repeat/added_strategies.hpp"
+#include "bench/runtime/nvtx/nvtx.hpp"
 #include "bench/runtime/nvtx/ranges.hpp"
 #include "bench/tools/advice/stored/stored_result.hpp"
 
@@ -98,6 +99,7 @@ RunSource from_file(const RunArguments& arguments) {
                    names_all_ranks(root),
                    compute || root.find("compute_on_gpus"),
                    compute && compute->find("precision")};
+  source.names_nvtx = root.find("nvtx").has_value();
   if (found.is_shipped) source.owner = JobOwner::kMergewise;
   std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
   // The config keeps only the id of the GPU whose layer times stand in.
@@ -145,6 +147,13 @@ void choose_strategies(const RunArguments& arguments, RunSource& source) {
   std::ranges::move(notes_on_options(arguments.options), std::back_inserter(source.notes));
 }
 
+void choose_ranges(const RunArguments& arguments, RunSource& source) {
+  RunConfig& config = source.config;
+  if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
+  const bool is_chosen = source.names_nvtx || !arguments.nvtx.empty() || config.nvtx != "off";
+  config.is_profiled = !is_chosen && nvtx::built_in() && is_under_nsight_systems();
+}
+
 }  // namespace
 
 RunSource source_of(const RunArguments& arguments) {
@@ -166,7 +175,7 @@ RunSource source_of(const RunArguments& arguments) {
   if (!arguments.compressors.empty())
     config.compressors = parse_compressors(arguments.compressors, config.compressors);
   if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
-  if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
+  choose_ranges(arguments, source);
   check_case_count(config);
   (void)range_level(config.nvtx);  // throws here, before any rank is started
   return source;

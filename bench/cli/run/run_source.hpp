@@ -18,6 +18,7 @@ struct RunSource {
   bool names_precision = true;
   std::optional<StoredRun> stored{};
   JobOwner owner = JobOwner::kUser;
+  bool names_nvtx = false;
 };
 
 /// Applies all flags but those for the device and a single number of ranks. Throws InputError.

@@ -22,6 +22,7 @@ struct Gpu {
   int multiprocessors = 0;
   std::string too_old{};  ///< why the kernels cannot run on it; empty where they can
   int capability = 0;     ///< the compute capability: 75 stands for 7.5
+  Bytes l2_cache = 0;
 
   /// Returns whether this is one of the emulated GPUs that the tests use.
   [[nodiscard]] bool emulated() const { return name == "Fake GPU"; }

@@ -67,7 +67,7 @@ GpuList list_gpus() {
     list.gpus.push_back({number, properties.name, text(properties.uuid),
                          static_cast<Bytes>(properties.totalGlobalMem),
                          properties.multiProcessorCount, why_too_old(number, properties),
-                         capability_of(properties)});
+                         capability_of(properties), properties.l2CacheSize});
   }
   return list;
 }

@@ -123,6 +123,17 @@ Bytes available_memory(const fs::path& root) {
   return available;
 }
 
+Bytes last_level_cache(const fs::path& root) {
+  constexpr Bytes kUsualCache = Bytes{32} << 20;
+  Bytes largest = 0;
+  std::error_code missing;
+  // Each cache has a file with its size in KiB, such as "32768K".
+  for (const auto& cache :
+       fs::directory_iterator(root / "sys/devices/system/cpu/cpu0/cache", missing))
+    largest = std::max(largest, 1024 * read_number(cache.path() / "size").value_or(0));
+  return largest > 0 ? largest : kUsualCache;
+}
+
 std::unique_ptr<Buffer> make_host_buffer(Bytes size, Bytes available) {
   MERGEWISE_CHECK(size >= 0, "a buffer of negative size was asked for");
   std::unique_ptr<Buffer> buffer;

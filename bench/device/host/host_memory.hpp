@@ -16,6 +16,9 @@ namespace mergewise {
 /// `root` for /proc and /sys.
 [[nodiscard]] Bytes available_memory(const std::filesystem::path& root = "/");
 
+/// Returns the size of the first CPU's largest cache, or 32 MiB if the kernel does not report it.
+[[nodiscard]] Bytes last_level_cache(const std::filesystem::path& root = "/");
+
 /// Asks for huge pages for memory that was not touched yet, which saves most of its page faults.
 void prefer_huge_pages(void* data, std::size_t bytes);
 

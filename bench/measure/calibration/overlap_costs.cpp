@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::size_t kFewBuckets = 6;
 constexpr std::size_t kManyBuckets = 32;
+constexpr std::size_t kMostBuckets = 512;
 
 // Returns the boundaries of at most `count` buckets with about equal bytes.
 std::vector<std::size_t> equal_buckets(const TimeModel& model, std::size_t count) {
@@ -88,7 +89,7 @@ OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
   return sample;
 }
 
-// Runs one iteration, and returns the mean over the ranks that take part.
+// Runs one iteration, and combines the samples of the ranks that take part.
 OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& model) {
   std::vector<OverlapSample> mine;
   if (Replayer* replayer = ranks.replayer()) {
@@ -96,6 +97,7 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
   }
   OverlapSample sum;
   double count = 0;
+  Nanoseconds slowest_passes = 0;  // A step lasts as long as its slowest rank takes.
   // The least counts, because the other ranks' collectives also wait for the slowest rank's
   // gradients.
   Nanoseconds least_queueing = std::numeric_limits<double>::infinity();
@@ -103,13 +105,13 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
     for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
       sum.lost_ns += sample.lost_ns;
       sum.overlapped_ns += sample.overlapped_ns;
-      sum.passes_ns += sample.passes_ns;
+      slowest_passes = std::max(slowest_passes, sample.passes_ns);
       least_queueing = std::min(least_queueing, sample.queueing_ns);
       count += 1;
     }
   }
   return {sum.lost_ns / count, sum.overlapped_ns / count,
-          static_cast<double>(probe.plan.groups.size() - 1), sum.passes_ns / count, least_queueing};
+          static_cast<double>(probe.plan.groups.size() - 1), slowest_passes, least_queueing};
 }
 
 double fitted_slowdown(std::span<const OverlapSample> samples, Nanoseconds overhead) {
@@ -145,16 +147,30 @@ OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
   }
   std::vector<double> queueing;
   for (const OverlapSample& sample : many) queueing.push_back(sample.queueing_ns);
-  if (!queueing.empty()) costs.queueing_ns = std::max(median(queueing), 0.0);
+  if (!queueing.empty()) costs.queueing_ns = median(queueing);
   return costs;
 }
 
+Nanoseconds job_queueing(const OverlapCosts& costs, const Profile& profile) {
+  const Collective collective = TimeModel(profile).collective();
+  const auto& cost = collective == Collective::kAllGather ? profile.all_gather : profile.all_reduce;
+  const Nanoseconds calibrated_wait =
+      cost ? std::max(cost->planning()(1) - cost->idle()(1), 0.0) : 0;
+  return std::max(costs.queueing_ns, -calibrated_wait);
+}
+
 std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeModel& model,
-                                                  bool real_compute, int rounds) {
+                                                  ProbedLayers layers, int rounds) {
   if (!model.has_transfer_cost()) return std::nullopt;
+  const bool real_compute = layers != ProbedLayers::kSimulated;
+  // A CPU's layers vary by more than 32 buckets cost. That noise must not be multiplied for a plan
+  // with a bucket for each tensor.
+  const std::size_t many = layers == ProbedLayers::kRealOnCpu
+                               ? std::clamp(model.tensor_count(), kManyBuckets, kMostBuckets)
+                               : kManyBuckets;
   std::vector<ProbedPlan> probes;
   Nanoseconds round_ns = 0;
-  for (const std::size_t buckets : {std::size_t{1}, kManyBuckets, kFewBuckets}) {
+  for (const std::size_t buckets : {std::size_t{1}, many, kFewBuckets}) {
     if (buckets == kFewBuckets && !real_compute) break;
     probes.push_back(
         {plan_from_ends("calibration", equal_buckets(model, buckets), model.collective())});

@@ -18,9 +18,10 @@ namespace mergewise {
 struct OverlapCosts {
   double slowdown = 0;
   Nanoseconds bucket_overhead_ns = 0;
-  /// The median time of all forward and backward passes in a step without overlap, or 0.
+  /// The median time of the slowest rank's passes in a step without overlap, or 0.
   Nanoseconds passes_ns = 0;
-  /// How much longer than calibrated a collective takes that starts while these layers run.
+  /// How much longer than calibrated a collective takes that starts while these layers run. It is
+  /// negative if they are shorter than the kernels of the calibration.
   Nanoseconds queueing_ns = 0;
 };
 
@@ -41,11 +42,22 @@ struct OverlapSample {
 [[nodiscard]] OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
                                              std::span<const OverlapSample> many);
 
+/// Returns the `queueing_ns` for the profile that the costs were measured with. A collective beside
+/// the job's layers cannot start sooner than one on an idle GPU, which limits a negative value.
+[[nodiscard]] Nanoseconds job_queueing(const OverlapCosts& costs, const Profile& profile);
+
+enum class ProbedLayers { kSimulated, kRealOnCpu, kRealOnGpu };
+
+[[nodiscard]] constexpr ProbedLayers probed_layers(bool are_real, bool on_gpus) {
+  if (!are_real) return ProbedLayers::kSimulated;
+  return on_gpus ? ProbedLayers::kRealOnGpu : ProbedLayers::kRealOnCpu;
+}
+
 /// Measures up to `rounds` samples of each plan. `model` describes the replay of `ranks`, without
-/// these costs. The slowdown is 0 unless `real_compute`. Returns nothing if the budget has no time
+/// these costs. Simulated layers have no slowdown. Returns nothing if the budget has no time
 /// for two rounds, or if a rank asks to stop. All ranks must call it, and get the same result.
 [[nodiscard]] std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks,
                                                                 const TimeModel& model,
-                                                                bool real_compute, int rounds);
+                                                                ProbedLayers layers, int rounds);
 
 }  // namespace mergewise

@@ -71,7 +71,7 @@ Finding unsettled_finding(const std::vector<LinkRate>& links,
                       "({} Gbit/s, {})",
                       counted(static_cast<std::int64_t>(doubtful.size()), "link"), worst.from,
                       worst.to, gbps_text(worst.gbps), human_time(worst.latency_ns)),
-          "run mergewise check, if need be with a larger --budget"};
+          "run mergewise check on the same --device, if need be with a larger --budget"};
 }
 
 // What a rank tells all others after a round.
@@ -172,7 +172,7 @@ LinkSurvey survey_links(const std::vector<std::string>& hosts, const std::vector
          {},
          fmt::format("there was time for only {} of {} rounds of probing links", done,
                      rounds.size()),
-         "run mergewise check, if need be with a larger --budget"});
+         "run mergewise check on the same --device, if need be with a larger --budget"});
   }
   return survey;
 }

@@ -5,8 +5,10 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/device_rules.hpp"
+#include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/run/budget.hpp"
+#include "bench/measure/run/expected_time.hpp"
 #include "bench/measure/run/memory_need.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/result/case_labels.hpp"
@@ -41,12 +43,23 @@ struct DryRun {
   Bytes memory = 0;
   std::optional<Nanoseconds> longest_ns;
   std::optional<Nanoseconds> compute_ns;  // of all samples; unknown for real GEMMs
-  std::optional<Nanoseconds> needed_ns;   // of one launch; unknown for real GEMMs on CPUs
+  Nanoseconds needed_ns = 0;              // of one launch
   Nanoseconds search_ns = 0;              // the part of it in which searches time their candidates
-  std::optional<std::size_t> fitting_cases;
+  std::size_t fitting_cases = 0;
 };
 
 double assumed_gbps(const RunSettings& settings) { return settings.on_gpus() ? 100 : 10; }
+
+// Replaces a GPU's modeled layer times. No batch gives a shorter backward pass than one example.
+void use_cpu_times(Workload& workload, RatioRule& rule) {
+  const auto batch = static_cast<double>(workload.batch);
+  const Nanoseconds passes = batch * example_time_on_cpu(workload, kAssumedCpuFlops);
+  const Nanoseconds modeled = workload.forward_ns + workload.backward_ns();
+  if (passes <= 0 || modeled <= 0) return;
+  scale_layer_times(workload, passes / modeled);
+  if (rule.min_backward_ns > 0)
+    rule.min_backward_ns = std::max(rule.min_backward_ns, workload.backward_ns() / batch);
+}
 
 // Whether a strategy can be planned depends on which costs exist, and not on their values. So
 // nominal costs can stand in for those that a run calibrates. `job` becomes the job of the result.
@@ -54,11 +67,12 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
   const auto& given = settings.config.link;
   const auto link = given.value_or(RunConfig::Link{50, assumed_gbps(settings)});
   set.job = &job;
+  RatioRule rule = settings.config.ratio_rule;
+  if (settings.real_compute && !settings.on_gpus()) use_cpu_times(job.workload, rule);
   const int ranks = settings.costed_ranks(set.ranks);
   SetCosts costs = costs_of(settings, set, job.workload,
                             ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
   if (job.ratio && !set.stored()) {
-    const RatioRule& rule = settings.config.ratio_rule;
     RatioFit fit = fit_simulated_layers(*job.ratio, costs.profile, rule);
     if (settings.link_follows_batch() && !fit.slowed)
       fit.slowed = fit_link_rate(fit, costs.profile, rule.min_backward_ns, rule);
@@ -80,23 +94,26 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
 // Predicts the candidates of a search, and leads it as a quiet measurement would.
 class CandidateList final : public PlanEvaluator {
  public:
-  explicit CandidateList(const TimeModel& model) : model_(model) {}
+  CandidateList(const TimeModel& model, double noise) : model_(model), noise_(noise) {}
 
   Nanoseconds iteration(const std::vector<std::size_t>& ends) override {
     const Nanoseconds time = predict_iteration(model_, ends);
     if (ends.size() > 1) times_.push_back(time);  // One bucket is the reference.
     return time;
   }
-  [[nodiscard]] double noise() const override { return 0.002; }
+  [[nodiscard]] double noise() const override { return noise_; }
   [[nodiscard]] const std::vector<Nanoseconds>& times() const { return times_; }
 
  private:
   const TimeModel& model_;
+  double noise_;
   std::vector<Nanoseconds> times_;
 };
 
 // Returns the time of all searches of a set that time their candidates.
 Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
+  constexpr double kTimerNoise = 0.002;
+  constexpr double kRealNoise = 0.015;
   if (config.search != "replay") return 0;
   const TimeModel model(as_replayed(set.costs.profile));
   Nanoseconds total = 0;
@@ -104,11 +121,11 @@ Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
     if (!own.given_options) continue;
     const auto strategy = make_strategy(own.strategy);
     if (!strategy->searches()) continue;
-    CandidateList candidates(model);
+    CandidateList candidates(model, config.compute.mode == "gemm" ? kRealNoise : kTimerNoise);
     static_cast<void>(strategy->search(model, *own.given_options, candidates));
     const std::vector<std::size_t> one_bucket{model.tensor_count()};
     total += search_time(predict_iteration(model, one_bucket), candidates.times(),
-                         config.iterations.block);
+                         config.iterations.block, candidates.noise());
   }
   return total;
 }
@@ -136,9 +153,9 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   dry.cases = dry.strategies.size() * static_cast<std::size_t>(repeats);
   dry.search_ns = searches_time(config, set);
   dry.passes_ns = model.forward() + model.ready(model.tensor_count() - 1);
-  // With real GEMMs, the compute without communication is measured like one more case.
   if (settings.real_compute)
-    dry.need_ns += case_need(config, asked, config.accumulation * dry.passes_ns);
+    dry.need_ns += real_layers_need(config, asked, dry.passes_ns,
+                                    guess_step(config, set.asked, dry.passes_ns));
   const GradientMemory gradients =
       gradient_memory(settings, *asked.job, asked.compressor, asked.ranks, bucket);
   dry.memory = std::max(gradients.calibration,
@@ -167,7 +184,6 @@ DryRun work_out(const RunSettings& settings, int launches) {
   if (config.budget_ns > 0) run.longest_ns = config.budget_ns * launches;
   if (!settings.real_compute)
     run.compute_ns = passes_ns * config.accumulation * config.iterations.max * launches;
-  if (settings.real_compute && !settings.on_gpus()) return run;
   // A budget shortens the searches, so they keep no case from fitting.
   run.needed_ns = needed + run.search_ns;
   run.fitting_cases = fitting;
@@ -190,13 +206,16 @@ std::string longest_time_text(const DryRun& run) {
 
 std::string fitting_text(const RunSettings& settings, const DryRun& run) {
   const RunConfig& config = settings.config;
-  if (!run.needed_ns || !run.fitting_cases)
-    return "unknown, since only a run measures GEMMs on a CPU";
+  std::string layers;
+  if (settings.real_compute) {
+    layers = settings.on_gpus()
+                 ? "the layer times of " + config.compute.accelerator + " and "
+                 : fmt::format("{:.0f} GFLOP/s for each rank and ", kAssumedCpuFlops / 1e9);
+  }
   std::string text = fmt::format(
       "{} {}; together they need about {}, assuming {}{}",
-      run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", *run.fitting_cases),
-      counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(*run.needed_ns),
-      settings.real_compute ? "the layer times of " + config.compute.accelerator + " and " : "",
+      run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", run.fitting_cases),
+      counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(run.needed_ns), layers,
       config.link ? "the emulated link"
                   : fmt::format("{} Gbit/s for a network that is not yet measured",
                                 assumed_gbps(settings)));
@@ -275,9 +294,9 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
           {"cases", run.cases},
           {"memory_bytes", run.memory},
           {"longest_ns", or_null(run.longest_ns)},
-          {"needed_ns", or_null(run.needed_ns)},
-          {"search_ns", run.needed_ns ? nlohmann::json(run.search_ns) : nlohmann::json()},
-          {"fitting_cases", or_null(run.fitting_cases)},
+          {"needed_ns", run.needed_ns},
+          {"search_ns", run.search_ns},
+          {"fitting_cases", run.fitting_cases},
           {"simulated_compute_ns", or_null(run.compute_ns)}};
 }
 

@@ -69,4 +69,12 @@ std::pair<std::int64_t, Nanoseconds> BatchSearch::reaching(Nanoseconds least_ns)
   return {batch, time_of(batch)};
 }
 
+std::optional<std::pair<std::int64_t, Nanoseconds>> BatchSearch::measured_from(
+    Nanoseconds least_ns) const {
+  for (const auto& [batch, time] : times_) {
+    if (time >= least_ns) return std::pair(batch, time);
+  }
+  return std::nullopt;
+}
+
 }  // namespace mergewise

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <utility>
 
 namespace mergewise {
@@ -29,6 +30,9 @@ class BatchSearch {
   /// Returns the smallest power of two that takes at least this long, or else the largest that
   /// fits, with its time.
   [[nodiscard]] std::pair<std::int64_t, Nanoseconds> reaching(Nanoseconds least_ns);
+  /// Returns the smallest batch that was measured to take at least this long, with its time.
+  [[nodiscard]] std::optional<std::pair<std::int64_t, Nanoseconds>> measured_from(
+      Nanoseconds least_ns) const;
 
  private:
   [[nodiscard]] std::int64_t next_batch(Nanoseconds target_ns) const;

@@ -138,9 +138,20 @@ void RatioJobs::fit_batch(Job& job, BatchSearch& search) const {
   terms.backward_ns = job.backward_ns;
   job.miss = std::abs(std::log(job.backward_ns / target));
   const RatioFit nearest = fit_of_batch(fit, terms, batch);
-  // Even one sample may take longer than the ratio allows.
-  if (nearest.skipped.empty() || site_.rule.min_backward_ns == 0 || !fit_link(job, terms))
-    fit = nearest;
+  // Small batches lie far apart. A link can only be slowed, so it needs a batch that is too long.
+  // The limit is half of the tenth by which a job may miss its ratio, and leaves the rest to noise.
+  constexpr double kNearEnough = 0.05;
+  const bool is_near = nearest.skipped.empty() && job.miss <= kNearEnough;
+  const auto longer = search.measured_from(target);
+  if (!is_near && site_.rule.min_backward_ns > 0 && longer) {
+    Job slowed = job;
+    std::tie(slowed.chosen.batch, slowed.backward_ns) = *longer;
+    if (fit_link(slowed, terms)) {
+      job = std::move(slowed);
+      return;
+    }
+  }
+  fit = nearest;
 }
 
 void RatioJobs::skip_repeated_batches(std::vector<Job*> jobs) {

@@ -36,18 +36,26 @@ Nanoseconds case_need(const RunConfig& config, const CaseSet& set, Nanoseconds s
          (other_iterations + std::min(StoppingRule().min_iterations, config.iterations.max));
 }
 
+int overlap_rounds(const RunConfig& config) { return std::clamp(config.iterations.max / 2, 3, 10); }
+
+Nanoseconds guess_step(const RunConfig& config, const CaseSet& set, Nanoseconds passes_ns) {
+  const Workload& workload = set.job->workload;
+  const Nanoseconds modeled_ns = workload.forward_ns + workload.backward_ns();
+  const Nanoseconds backward =
+      modeled_ns > 0 ? workload.backward_ns() * (passes_ns / modeled_ns) : 0;
+  const Nanoseconds step = config.accumulation * passes_ns;
+  if (set.waits()) return step + set.job->ratio.value().requested * backward / 2;
+  if (!config.link || set.compressor.id != "none") return step;
+  const Nanoseconds transfer = LinkModel{config.link->a_us, config.link->gbps}.all_reduce(
+      set.job->total_bytes(), std::max(set.ranks, config.link->ranks));
+  return step + std::max(transfer / 2, transfer - backward);
+}
+
 std::vector<Nanoseconds> guess_needs(const RunConfig& config, const std::vector<CaseSet>& sets) {
   std::vector<Nanoseconds> guesses;
   for (const CaseSet& set : sets) {
     const Workload& workload = set.job->workload;
-    Nanoseconds step = config.accumulation * (workload.forward_ns + workload.backward_ns());
-    if (set.waits()) {
-      step += set.job->ratio.value().requested * workload.backward_ns() / 2;
-    } else if (config.link && set.compressor.id == "none") {
-      const Nanoseconds transfer = LinkModel{config.link->a_us, config.link->gbps}.all_reduce(
-          set.job->total_bytes(), std::max(set.ranks, config.link->ranks));
-      step += std::max(transfer / 2, transfer - workload.backward_ns());
-    }
+    const Nanoseconds step = guess_step(config, set, workload.forward_ns + workload.backward_ns());
     const std::size_t plans = is_skipped(set.job->ratio) ? 0 : set.plan_count();
     guesses.push_back(std::max(case_need(config, set, step) * static_cast<double>(plans), 1.0));
   }

@@ -18,6 +18,13 @@ inline constexpr double kSearchShare = 1.0 / 3;
 [[nodiscard]] Nanoseconds case_need(const RunConfig& config, const CaseSet& set,
                                     Nanoseconds step_ns);
 
+/// Returns the rounds in which real layers measure the cost of overlap.
+[[nodiscard]] int overlap_rounds(const RunConfig& config);
+
+/// Guesses the step of a typical case of a set whose forward and backward pass take `passes_ns`.
+[[nodiscard]] Nanoseconds guess_step(const RunConfig& config, const CaseSet& set,
+                                     Nanoseconds passes_ns);
+
 /// Guesses each set's need from its modeled layer times and the nominal rate of an emulated link.
 [[nodiscard]] std::vector<Nanoseconds> guess_needs(const RunConfig& config,
                                                    const std::vector<CaseSet>& sets);

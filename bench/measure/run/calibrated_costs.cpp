@@ -20,6 +20,8 @@
 namespace mergewise {
 namespace {
 
+constexpr int kLayerIterations = 5;
+
 // Scales the layer times so that they add up to `pass_ns`. They were timed in a few successive
 // passes, all of which a single disturbance can slow down. `pass_ns` is more reliable, because its
 // passes are spread over a longer time.
@@ -69,6 +71,7 @@ void CalibratedCosts::calibrate_group() {
   }
   if (largest == 0) return;
   const auto collectives = needed_collectives(settings_, group, largest);
+  all_reduce_bytes_ = collectives.empty() ? largest : collectives.front().largest;
   std::vector<ChoiceConfig> compressors = config.compressors;
   std::erase_if(compressors, [&](const ChoiceConfig& choice) {
     return choice.id == "none" || !group.refusal(choice).empty();
@@ -126,7 +129,7 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
     testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
     const Replay replay = testbed_.make_replay({&probe, testbed_.ranks()});
     if (replay.replayer) replay.replayer->set_ranges({});
-    const auto times = measure_layers(control, replay.replayer.get(), 3).backward_ns;
+    const auto times = measure_layers(control, replay.replayer.get(), kLayerIterations).backward_ns;
     return from_rank0(control, std::accumulate(times.begin(), times.end(), 0.0));
   };
   return {backward, largest};
@@ -151,7 +154,11 @@ SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
       collectives = nominal;
   }
   SetCosts costs = costs_of(settings_, set, layers, collectives, group.compressors);
-  if (!set.job->costs.all_reduce) costs.calibrations = group.calibrations;
+  if (set.job->costs.all_reduce) return costs;
+  costs.calibrations = group.calibrations;
+  costs.profile.has_idle_costs = settings_.real_compute;
+  if (all_reduce_bytes_ < set.job->total_bytes())
+    costs.profile.all_reduce_measured_bytes = all_reduce_bytes_;
   return costs;
 }
 
@@ -162,7 +169,6 @@ SetCosts CalibratedCosts::known(const CaseSet& set) {
 }
 
 SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
-  constexpr int kLayerIterations = 5;
   const RunConfig& config = settings_.config;
   const LoadedWorkload& job = *set.job;
   Replayer* const replayer = replay.replayer.get();
@@ -185,7 +191,8 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   const OverlapCosts overlap = measure_overlap(set, profile, replayer);
   profile.slowdown = overlap.slowdown;
   profile.bucket_overhead_ns = overlap.bucket_overhead_ns;
-  if (settings_.real_compute && settings_.on_gpus()) profile.queueing_ns = overlap.queueing_ns;
+  if (settings_.real_compute && settings_.on_gpus())
+    profile.queueing_ns = job_queueing(overlap, profile);
   if (times_layers) {
     // These passes span a longer time than the layers' own, so a short disturbance affects them
     // less.
@@ -233,9 +240,10 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   if (budget_.limited()) time = std::min(time, budget_.share() / 5);
   Lockstep ranks(testbed_.control, replayer, {.finish_by = now() + static_cast<Stamp>(time)},
                  stop_requested);
-  const int rounds = real ? std::clamp(settings_.config.iterations.max / 2, 3, 10) : 5;
-  const OverlapCosts costs =
-      measure_overlap_costs(ranks, TimeModel(profile), real, rounds).value_or(OverlapCosts{});
+  const int rounds = real ? overlap_rounds(settings_.config) : 5;
+  const OverlapCosts costs = measure_overlap_costs(ranks, TimeModel(profile),
+                                                   probed_layers(real, settings_.on_gpus()), rounds)
+                                 .value_or(OverlapCosts{});
   if (ranks.interrupted()) throw StoppedBySignal();
   if (!real) bucket_overheads_[compressor] = costs.bucket_overhead_ns;
   return costs;

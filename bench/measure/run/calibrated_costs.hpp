@@ -43,6 +43,7 @@ class CalibratedCosts {
   // only on the compressor.
   std::map<const LoadedWorkload*, Replayer::LayerTimes> layer_times_;
   std::map<std::string, Nanoseconds> bucket_overheads_;
+  Bytes all_reduce_bytes_ = 0;  // up to which it was calibrated
 };
 
 }  // namespace mergewise

@@ -30,7 +30,11 @@ std::vector<NeededCollective> needed_collectives(const RunSettings& settings,
                                                  const RankGroup& group, Bytes largest) {
   if (group.ranks == 1) return {};
   const Bytes element = size_of(settings.config.grad_dtype);
-  std::vector<NeededCollective> needed{{Collective::kAllReduce, largest}};
+  // One uncompressed message can take minutes on a link for compressed ones. A job with a ratio
+  // needs its time anyway, because tracking judges the network by it.
+  const bool has_ratio = std::ranges::any_of(
+      settings.workloads, [](const LoadedWorkload& job) { return job.ratio.has_value(); });
+  std::vector<NeededCollective> needed{{Collective::kAllReduce, has_ratio ? largest : 0}};
   const auto need = [&](Collective collective, Bytes bytes) {
     if (group.refused.contains(collective)) return;
     auto known = std::ranges::find(needed, collective, &NeededCollective::collective);
@@ -43,9 +47,10 @@ std::vector<NeededCollective> needed_collectives(const RunSettings& settings,
   const auto shard = static_cast<Bytes>(
       shard_of(static_cast<std::size_t>(largest / element), 0, group.ranks).count);
   for (const ChoiceConfig& choice : settings.config.compressors) {
-    if (group.topology(choice).hierarchical()) continue;  // Its exchange is timed as a whole.
     const WireFormat wire(compressor_spec(choice.id, choice.options), element);
     const Bytes message = wire.wire_bytes(largest, tensors);
+    need(Collective::kAllReduce, std::min(message, largest));
+    if (group.topology(choice).hierarchical()) continue;  // Its exchange is timed as a whole.
     if (wire.spec().bits != 0) {
       const Bytes share = share_bytes(wire, message, group.ranks);
       need(Collective::kAllToAll, share * group.ranks);

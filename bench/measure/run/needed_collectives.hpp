@@ -13,7 +13,8 @@ struct NeededCollective {
 };
 
 /// Returns what the plans of workloads without costs may send, whose gradients have up to `largest`
-/// bytes. The all-reduce always comes first, because optimal plans are computed from its cost.
+/// bytes. The all-reduce always comes first, because every profile has one. It may end at the size
+/// of a compressed message.
 [[nodiscard]] std::vector<NeededCollective> needed_collectives(const RunSettings& settings,
                                                                const RankGroup& group,
                                                                Bytes largest);

@@ -5,10 +5,12 @@
 #include "bench/measure/calibration/compression_error.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/benchmark_set.hpp"
+#include "bench/measure/run/expected_time.hpp"
 #include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/set_preparer.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/runtime/replay/exchange.hpp"
+#include "kernels/compute/ceilings.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -92,6 +94,36 @@ std::set<std::size_t> sets_that_search(const std::vector<CaseSet>& sets, SetPrep
   return first_sets;
 }
 
+// A model's layers reach about this share of the rate of a large GEMM.
+double cpu_flops_in_layers(Backend& backend) {
+  constexpr double kShare = 0.8;
+  const auto make = [&](const std::vector<LayerWork>& layers) {
+    return backend.make_real_compute(layers, {});
+  };
+  return kShare * gemm_ceiling(backend.device(), make, {512}, 3);
+}
+
+// The jobs have the layer times of a GPU, or those that their ratio is expected to give them.
+void announce_duration(Testbed& testbed, SetPreparer& preparer, const std::vector<CaseSet>& sets) {
+  const RunSettings& settings = testbed.settings;
+  if (testbed.control.rank() != 0 || !testbed.has_clock()) return;
+  const bool computes_on_cpu = settings.real_compute && !settings.on_gpus();
+  const double flops = computes_on_cpu ? cpu_flops_in_layers(testbed.backend) : 0;
+  Nanoseconds total = 0;
+  for (const CaseSet& set : sets) {
+    const Workload& workload = set.job->workload;
+    Nanoseconds passes = workload.forward_ns + workload.backward_ns();
+    if (computes_on_cpu) {
+      const Nanoseconds example = example_time_on_cpu(workload, flops);
+      passes = preparer.needs_batch_search(set) ? std::max(passes, example)
+                                                : example * static_cast<double>(workload.batch);
+    }
+    total += expected_set_time(settings, set, passes);
+  }
+  if (const std::string text = expected_time_text(settings.config, total); !text.empty())
+    testbed.progress.say(text);
+}
+
 }  // namespace
 
 BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
@@ -111,6 +143,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
     if (new_ranks) {
       preparer.connect(set->ranks, sets, options.fits);
       budget.calibrated(guess_needs(config, sets), sets_that_search(sets, preparer));
+      if (set == sets.begin() && !budget.limited()) announce_duration(testbed, preparer, sets);
     }
     if (preparer.needs_batch_search(*set)) {
       const nlohmann::json fitted = preparer.search_batches(*set);

@@ -33,8 +33,9 @@ Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::*en
     const auto vary = [&](Collective collective, std::optional<CollectiveCost>& cost) {
       if (!cost || calibration.collective != name_of(collective)) return;
       if (calibration.variant != cost->planning_variant()) return;
-      cost = CollectiveCost{
-          slowed(refitted(calibration, end), collective, profile.ranks.value_or(1), waits), {}, {}};
+      // A run measures no `isolated` costs.
+      auto& planned = cost->beside_compute ? cost->beside_compute : cost->back_to_back;
+      planned = slowed(refitted(calibration, end), collective, profile.ranks.value_or(1), waits);
     };
     vary(Collective::kAllReduce, profile.all_reduce);
     vary(Collective::kAllGather, profile.all_gather);
@@ -53,6 +54,7 @@ Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::*en
 // would measure the link's own costs.
 Profile on_nominal_link(Profile profile, const RunConfig::Link& link) {
   const CollectiveCosts nominal = nominal_costs(link, profile.ranks.value_or(1));
+  profile.queueing_ns = std::max(profile.queueing_ns, 0.0);
   if (profile.all_reduce) profile.all_reduce = nominal.all_reduce;
   if (profile.all_gather) profile.all_gather = nominal.all_gather;
   if (profile.reduce_scatter) profile.reduce_scatter = nominal.reduce_scatter;

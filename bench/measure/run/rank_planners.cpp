@@ -29,8 +29,8 @@ struct MeasuredEvaluator final : PlanEvaluator {
   MergePlan like;
 };
 
-EvaluatorSettings search_settings(Testbed& testbed, const CaseSet& set, const std::string& strategy,
-                                  const Budget& budget) {
+EvaluatorSettings search_settings(const Testbed& testbed, const CaseSet& set,
+                                  const std::string& strategy, const Budget& budget) {
   const RunConfig& config = testbed.settings.config;
   EvaluatorSettings settings;
   settings.label = fmt::format("{} / {}, {}", set.title(), strategy, counted(set.ranks, "rank"));
@@ -43,15 +43,42 @@ EvaluatorSettings search_settings(Testbed& testbed, const CaseSet& set, const st
         now() + static_cast<Stamp>(kSearchShare * budget.share()) / searches;
   }
   settings.stop_requested = stop_requested;
-  settings.observe = [&testbed, &set, strategy](const Probe& probe) {
-    if (!testbed.has_clock()) return;
-    testbed.progress.show(set.title_with_ranks() + ": searching",
-                          fmt::format("{}: {} buckets {}", strategy, probe.ends.size(),
-                                      human_time(probe.iteration_ns)),
-                          0);
-  };
   return settings;
 }
+
+// Follows a search, and shows how many candidates it has timed and what the best one gains.
+class SearchProgress {
+ public:
+  SearchProgress(Testbed& testbed, const CaseSet& set, const std::string& strategy)
+      : testbed_(testbed),
+        where_(fmt::format("{}: searching for {}", set.title_with_ranks(), strategy)) {
+    testbed.announce(where_);
+  }
+
+  void add(double against_one_bucket) {
+    ++candidates_;
+    best_gain_ = std::max(best_gain_, 1 - against_one_bucket);
+    testbed_.progress.show_state(where_, state());
+  }
+
+  void finish(bool is_cut_short) {
+    testbed_.progress.show_state(
+        where_, state() + (is_cut_short ? ", and its time is up" : ", done"), true);
+  }
+
+ private:
+  [[nodiscard]] std::string state() const {
+    std::string text = counted(candidates_, "candidate") + " timed";
+    if (candidates_ > 0 && testbed_.has_clock())
+      text += fmt::format(", the best gains {} on one bucket", percent_text(best_gain_));
+    return text;
+  }
+
+  Testbed& testbed_;
+  std::string where_;
+  std::int64_t candidates_ = 0;
+  double best_gain_ = 0;
+};
 
 ReadyPlan plan_on_rank0(ControlPlane& control, const StrategyCommand& command,
                         const Profile& profile) {
@@ -96,13 +123,16 @@ Planners planners_on_ranks(Testbed& testbed, const CaseSet& set, const Replay& r
     }
     const MergePlan single =
         plan_from_ends(own.strategy, {model.tensor_count()}, model.collective());
-    const EvaluatorSettings settings = search_settings(testbed, set, own.strategy, budget);
+    SearchProgress progress(testbed, set, own.strategy);
+    EvaluatorSettings settings = search_settings(testbed, set, own.strategy, budget);
+    settings.observe = [&](double against_one_bucket) { progress.add(against_one_bucket); };
     PairedEvaluator paired(
         testbed.control, replay.replayer.get(), single,
         [&](const MergePlan& plan) { return hash_of(set, plan); }, settings);
     MeasuredEvaluator evaluator(paired, single);
     MergePlan plan = strategy.search(model, own.given_options.value(), evaluator);
     if (paired.interrupted()) throw StoppedBySignal();
+    progress.finish(paired.out_of_budget());
     own.probes = paired.probes();
     own.cut_short = paired.out_of_budget();
     own.failure = paired.failure();

@@ -71,6 +71,19 @@ std::optional<Nanoseconds> overrun_cost(const CaseRecord& record,
                   std::max(record.summary->median - record.compute_alone_ns.value_or(0), 0.0));
 }
 
+// A collective that takes twice as long beside the layers is nothing but work for their cores. One
+// that takes 1.5 times as long is half such work.
+bool sending_is_compute(const SetRecords& of) {
+  constexpr double kMostlyWork = 0.5;
+  constexpr double kNotableShareOfBackward = 0.1;
+  if (of.settings.on_gpus() || !of.set.costs.profile.has_idle_costs) return false;
+  const TimeModel model(of.set.costs.profile);
+  const std::size_t count = model.tensor_count();
+  const Nanoseconds lost = model.bucket_sharing(0, count);
+  const Nanoseconds alone = model.transfer(0, count) - lost;
+  return lost > kMostlyWork * alone && lost > kNotableShareOfBackward * model.ready(count - 1);
+}
+
 void set_flags(CaseRecord& record, bool cut_short) {
   if (std::ranges::count(record.flags, kVirtualClockFlag) > 0) record.verified = false;
   if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
@@ -318,7 +331,11 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
     return records;
   const auto& fit = set.asked.job->ratio;
   const RatioTerms terms = ratio_terms(set.costs.profile, fit && fit->of_compressed());
-  for (CaseRecord& record : records) record.set_ratio(terms);
+  const bool is_compute = sending_is_compute(*this);
+  for (CaseRecord& record : records) {
+    record.set_ratio(terms);
+    if (is_compute) record.flags.emplace_back(kSendingComputesFlag);
+  }
   return records;
 }
 

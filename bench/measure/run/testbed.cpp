@@ -176,7 +176,9 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
       job.workload.grad_dtype);
   if (set.streams.needs_high_priority_stream())
     replay.replayer->set_high_priority_stream(backend.make_high_priority_stream());
-  replay.replayer->set_ranges(Ranges(range_level(settings.config.nvtx), control.rank()));
+  const RangeLevel level =
+      settings.config.is_profiled ? RangeLevel::kBuckets : range_level(settings.config.nvtx);
+  replay.replayer->set_ranges(Ranges(level, control.rank()));
   return replay;
 }
 

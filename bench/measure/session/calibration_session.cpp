@@ -184,7 +184,8 @@ bool CalibrationSession::measure_overlap() {
   Lockstep ranks(control_, &replayer, {.finish_by = now() + static_cast<Stamp>(left())},
                  stop_requested);
   const TimeModel model(make_profile(workload, control_.size(), group_.costs));
-  record_.overlap = measure_overlap_costs(ranks, model, real, real ? 15 : 5);
+  record_.overlap = measure_overlap_costs(
+      ranks, model, probed_layers(real, is_gpu(request_.device)), real ? 15 : 5);
   if (!record_.overlap && !ranks.interrupted()) {
     record_.notes.push_back(
         fmt::format("the cost of overlap: the budget of {} had no time to measure it",
@@ -350,11 +351,12 @@ void CalibrationSession::write(bool complete) {
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
     profile.batch = workload_->batch;
+    profile.has_idle_costs = request_.measure_layers;
     if (record_.overlap) {
       profile.slowdown = record_.overlap->slowdown;
       profile.bucket_overhead_ns = record_.overlap->bucket_overhead_ns;
       if (request_.measure_layers && is_gpu(request_.device))
-        profile.queueing_ns = record_.overlap->queueing_ns;
+        profile.queueing_ns = job_queueing(*record_.overlap, profile);
     }
     if (request_.copies_in_profile) profile.pack = profile.unpack = copies_;
     for (const ChoiceConfig& choice : request_.compressors) {

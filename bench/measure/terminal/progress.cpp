@@ -39,6 +39,21 @@ void Progress::show(const std::string& where, const std::string& detail, Nanosec
   last_where_ = where;
 }
 
+void Progress::show_state(const std::string& where, const std::string& state, bool last) {
+  constexpr std::chrono::seconds kLogInterval(10);
+  const auto time = std::chrono::steady_clock::now();
+  if (!terminal_ && !last && time < next_state_) return;
+  next_state_ = last ? time : time + kLogInterval;
+  show(where + ": " + state, "", 0);
+}
+
+void Progress::say(const std::string& line) {
+  if (!enabled_) return;
+  erase_line();
+  print_to_stderr(line + "\n");
+  std::fflush(stderr);
+}
+
 void Progress::end_line() {
   if (open_line_) print_to_stderr("\n");
   open_line_ = false;

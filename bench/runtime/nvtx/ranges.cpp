@@ -10,6 +10,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <string_view>
 #include <vector>
 
 namespace mergewise {
@@ -54,6 +56,14 @@ void run_in_order(Stream& stream, HostTask task) {
 }
 
 }  // namespace
+
+bool is_under_nsight_systems() {
+  // The second variable names the library that records the ranges.
+  const char* const library = std::getenv("NVTX_INJECTION64_PATH");
+  const bool has_its_library =
+      library != nullptr && std::string_view(library).ends_with("libToolsInjection64.so");
+  return std::getenv("NSYS_PROFILING_SESSION_ID") != nullptr || has_its_library;
+}
 
 RangeLevel range_level(const std::string& word) {
   const std::vector<std::string> words = nvtx_levels();  // They are in the order of RangeLevel.

@@ -26,6 +26,9 @@ enum class RangeLevel {
 /// if ranges are requested from a build without NVTX.
 [[nodiscard]] RangeLevel range_level(const std::string& word);
 
+/// Returns whether `nsys` has started this process.
+[[nodiscard]] bool is_under_nsight_systems();
+
 enum class RangeKind {
   kIteration,
   kForward,

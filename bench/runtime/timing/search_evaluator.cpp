@@ -2,6 +2,7 @@
 #include "bench/runtime/timing/search_evaluator.hpp"
 
 #include "bench/core/median.hpp"
+#include "bench/runtime/timing/timed_case.hpp"
 
 #include <fmt/format.h>
 
@@ -14,13 +15,25 @@ namespace mergewise {
 namespace {
 
 constexpr Nanoseconds kUnknown = std::numeric_limits<double>::infinity();
-// The rounds that compare the reference with itself. Estimating a spread needs more rounds than a
-// median does. They use at most half of the budget.
-constexpr int kNoiseRounds = 8;
-constexpr int kMinNoiseRounds = 3;
+// The successive blocks of the reference whose ratios give the noise. Estimating a spread needs
+// more of them than a median does. They use at most half of the budget.
+constexpr int kNoiseBlocks = 9;
+constexpr int kMinNoiseBlocks = 4;
+// Timers and virtual clocks have less noise, but such a difference between two plans is of no use.
+constexpr double kMinNoise = 0.0005;
+// A single round can be spoiled by a pause.
+constexpr int kMinRounds = 2;
 // The budget is divided by this, because a search tries about this many plans.
 constexpr double kProbes = 20;
-constexpr int kWarmup = 2;
+
+// The verified step has warmed up a long plan.
+int warmup_steps(Nanoseconds step) { return step >= kLongStep ? 0 : 2; }
+
+bool is_decided(const std::vector<double>& ratios, double noise) {
+  if (std::ssize(ratios) < kMinRounds) return false;
+  const auto [lowest, highest] = std::ranges::minmax(ratios);
+  return lowest > 1 + noise || highest < 1 - noise;
+}
 
 /// Returns the standard error of a median of `count` values. It assumes a normal distribution,
 /// whose spread it estimates from the median absolute deviation of `values`.
@@ -35,12 +48,16 @@ double standard_error(std::vector<double> values, int count) {
 }  // namespace
 
 Nanoseconds search_time(Nanoseconds reference_ns, std::span<const Nanoseconds> candidates_ns,
-                        int block) {
-  const int steps = EvaluatorSettings().rounds * block;
-  Nanoseconds total = reference_ns * (1 + 2 * kNoiseRounds * block);
+                        int block, double noise) {
+  const EvaluatorSettings settings;
+  Nanoseconds total = reference_ns * (1 + kNoiseBlocks * block);
   Nanoseconds incumbent = reference_ns;
+  std::size_t timed = 0;
   for (const Nanoseconds candidate : candidates_ns) {
-    total += (1 + kWarmup + steps) * candidate + steps * incumbent;
+    if (timed++ >= settings.sure_candidates && total > settings.limit_ns) break;
+    const bool is_close = std::abs(candidate / incumbent - 1) < 2 * noise;
+    const int steps = (is_close ? settings.rounds : kMinRounds) * block;
+    total += (1 + warmup_steps(candidate) + steps) * candidate + steps * incumbent;
     incumbent = std::min(incumbent, candidate);
   }
   return total;
@@ -84,20 +101,23 @@ void PairedEvaluator::start() {
   }
   const Nanoseconds remaining = std::max(ranks_.remaining(), 0.0);
   block_ = ranks_.block_of(incumbent_.time_ns, remaining / (kProbes * 2 * settings_.rounds));
-  const double affordable = remaining / 2 / (2.0 * block_ * incumbent_.time_ns);
-  const int rounds = static_cast<int>(std::min<double>(affordable, kNoiseRounds));
-  if (rounds < kMinNoiseRounds) {
+  const double affordable = remaining / 2 / (block_ * incumbent_.time_ns);
+  const auto count = static_cast<int>(std::min<double>(affordable, kNoiseBlocks));
+  incumbent_.time_ns = kUnknown;
+  if (count < kMinNoiseBlocks) {
     out_of_budget_ = true;
-    incumbent_.time_ns = kUnknown;
     return;
   }
-  const std::vector<double> spread = ratios(incumbent_, rounds);
-  if (spread.empty()) {
-    incumbent_.time_ns = kUnknown;
-    return;
+  std::vector<Nanoseconds> blocks;
+  std::vector<double> spread;
+  for (int i = 0; i < count; ++i) {
+    if (!can_continue()) return;
+    const Nanoseconds time = median(ranks_.run_block(incumbent_.prepared, block_));
+    if (!blocks.empty()) spread.push_back(time / blocks.back());
+    blocks.push_back(time);
   }
-  noise_ = 2 * standard_error(spread, settings_.rounds);
-  incumbent_.time_ns = median(incumbent_blocks_);
+  noise_ = std::max(2 * standard_error(spread, settings_.rounds), kMinNoise);
+  incumbent_.time_ns = reference_ns_ = median(blocks);
 }
 
 double PairedEvaluator::noise() {
@@ -110,12 +130,19 @@ bool PairedEvaluator::can_continue() {
   return !ranks_.interrupted() && ranks_.remaining() > 0;
 }
 
+bool PairedEvaluator::is_at_limit() {
+  // The first probe is the reference.
+  const bool may_end =
+      settings_.schedule.finish_by == 0 && probes_.size() > settings_.sure_candidates;
+  const bool is_late = may_end && static_cast<double>(now() - began_) > settings_.limit_ns;
+  return from_rank0(ranks_.control(), int{is_late}) != 0;
+}
+
 // Returns the entry's time divided by the incumbent's for each round. The order alternates between
 // rounds. The result is empty if the rounds were cut short.
-std::vector<double> PairedEvaluator::ratios(Entry& entry, int rounds) {
+std::vector<double> PairedEvaluator::ratios(Entry& entry) {
   std::vector<double> ratios;
-  incumbent_blocks_.clear();
-  for (int round = 0; round < rounds; ++round) {
+  for (int round = 0; round < settings_.rounds && !is_decided(ratios, noise_); ++round) {
     double times[2] = {};
     for (const int turn : {0, 1}) {
       if (!can_continue()) return {};
@@ -123,7 +150,6 @@ std::vector<double> PairedEvaluator::ratios(Entry& entry, int rounds) {
       PreparedPlan& plan = own ? entry.prepared : incumbent_.prepared;
       times[own ? 1 : 0] = median(ranks_.run_block(plan, block_));
     }
-    incumbent_blocks_.push_back(times[0]);
     ratios.push_back(times[1] / times[0]);
   }
   return ratios;
@@ -133,15 +159,16 @@ Nanoseconds PairedEvaluator::measure(Entry entry) {
   if (!failure_.empty() || !std::isfinite(incumbent_.time_ns) || ranks_.interrupted()) {
     return kUnknown;
   }
-  const double iterations = 1.0 + kWarmup + 2.0 * settings_.rounds * block_;
-  if (ranks_.remaining() < iterations * incumbent_.time_ns) {
+  const int warmup = warmup_steps(incumbent_.time_ns);
+  const double iterations = 1.0 + warmup + 2.0 * settings_.rounds * block_;
+  if (ranks_.remaining() < iterations * incumbent_.time_ns || is_at_limit()) {
     out_of_budget_ = true;
     return kUnknown;
   }
   if (!verify(entry)) return kUnknown;
   if (!can_continue()) return kUnknown;
-  (void)ranks_.run_block(entry.prepared, kWarmup);
-  const std::vector<double> relative = ratios(entry, settings_.rounds);
+  if (warmup > 0) (void)ranks_.run_block(entry.prepared, warmup);
+  const std::vector<double> relative = ratios(entry);
   if (relative.empty()) return kUnknown;
   entry.time_ns = median(relative) * incumbent_.time_ns;
   const Nanoseconds time = entry.time_ns;
@@ -151,12 +178,11 @@ Nanoseconds PairedEvaluator::measure(Entry entry) {
 
 Nanoseconds PairedEvaluator::time(const MergePlan& plan) {
   start();
-  const Nanoseconds time =
-      plan.groups == incumbent_.plan.groups ? incumbent_.time_ns : measure(make_entry(plan));
-  if (std::isfinite(time)) {
-    probes_.push_back({plan.ends(), time});
-    if (settings_.observe) settings_.observe(probes_.back());
-  }
+  const bool is_known = plan.groups == incumbent_.plan.groups;
+  const Nanoseconds time = is_known ? incumbent_.time_ns : measure(make_entry(plan));
+  if (!std::isfinite(time)) return time;
+  probes_.push_back({plan.ends(), time});
+  if (settings_.observe && !is_known) settings_.observe(time / reference_ns_);
   return time;
 }
 

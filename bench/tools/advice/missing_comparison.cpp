@@ -99,8 +99,10 @@ SettingAdvice advice_for_unused_parameters(Question question, const AdviceReques
       "other buckets than these.";
   advice.action =
       request.one_compressor
-          ? fmt::format("To measure them, give this model to `mergewise run --bucket-cap-mb {}`.",
-                        kUsualCaps)
+          ? fmt::format(
+                "To measure them, give this model and device to `mergewise run --bucket-cap-mb "
+                "{}`.",
+                kUsualCaps)
           : fmt::format("To measure them, {}.", run_with(request, "--bucket-cap-mb", kUsualCaps));
   return advice;
 }

@@ -69,6 +69,8 @@ void add_overlap_costs(Profile& profile, const Scenario& scenario) {
   if (!profile.includes_slowdown) add_slowdown(profile, *scenario.network, scenario.ranks);
   profile.bucket_overhead_ns = 0;
   profile.queueing_ns = 0;
+  profile.has_idle_costs = false;
+  profile.all_reduce_measured_bytes = 0;
   profile.bucket_latency_ns = sends ? kDdpBucketLatencyNs : 0;
   const KernelDevice* gpu = gpu_of(scenario);
   const bool has_copies =

@@ -29,9 +29,19 @@ struct TensorLayout {
   }
 };
 
+// The three tensors follow each other, in the inputs and in the outputs alike.
+struct TensorPlaces {
+  explicit TensorPlaces(const Convolution& shape)
+      : w(padded(shape.inputs())), y(w + padded(shape.weights())), end(y + shape.outputs()) {}
+  static std::int64_t padded(std::int64_t elements) { return (elements + 127) / 128 * 128; }
+  std::int64_t w;
+  std::int64_t y;
+  std::int64_t end;
+};
+
 // Returns Y, dX and dW, in the order of GemmRole, for inputs that gemm_input() gives.
 std::array<std::vector<float>, 3> convolve_on_cpu(const Convolution& shape, bool channels_last) {
-  const ConvolutionPlan plan(shape);
+  const TensorPlaces places(shape);
   const TensorLayout xs{shape.in_channels, shape.image, channels_last};
   const TensorLayout ws{shape.in_channels / shape.groups, shape.kernel, channels_last};
   const TensorLayout ys{shape.out_channels, {shape.output(0), shape.output(1)}, channels_last};
@@ -51,9 +61,9 @@ std::array<std::vector<float>, 3> convolve_on_cpu(const Convolution& shape, bool
     const std::int64_t x = xs.at(n, group * ws.channels + c, row, column);
     const std::int64_t w = ws.at(k, c, r, s);
     const std::int64_t y = ys.at(n, k, p, q);
-    results[0][static_cast<std::size_t>(y)] += gemm_input(x) * gemm_input(plan.w + w);
-    results[1][static_cast<std::size_t>(x)] += gemm_input(plan.dy + y) * gemm_input(plan.w + w);
-    results[2][static_cast<std::size_t>(w)] += gemm_input(plan.dy + y) * gemm_input(x);
+    results[0][static_cast<std::size_t>(y)] += gemm_input(x) * gemm_input(places.w + w);
+    results[1][static_cast<std::size_t>(x)] += gemm_input(places.y + y) * gemm_input(places.w + w);
+    results[2][static_cast<std::size_t>(w)] += gemm_input(places.y + y) * gemm_input(x);
   }
   return results;
 }
@@ -80,10 +90,10 @@ void check_convolution_values(CudaDevice& device, Cudnn& cudnn, const Convolutio
                               GemmPrecision precision) {
   constexpr std::array kNames{"output", "data gradient", "weight gradient"};
   const DType dtype = stored_as(precision);
-  const ConvolutionPlan plan(shape);
-  const auto inputs = device.allocate(plan.input_elements * size_of(dtype));
-  const auto searched = device.allocate(plan.output_elements * size_of(dtype));
-  const auto workspace = device.allocate(plan.workspace);
+  const TensorPlaces places(shape);
+  const auto inputs = device.allocate(places.end * size_of(dtype));
+  const auto searched = device.allocate(places.end * size_of(dtype));
+  const auto workspace = device.allocate(convolution_workspace(shape));
   const auto stream = device.create_stream(StreamRole::kCompute);
   launch_kernels(device.gpu_rank(),
                  [&] { enqueue_inputs(inputs->data(), inputs->size(), dtype, as_cuda(*stream)); });
@@ -91,14 +101,19 @@ void check_convolution_values(CudaDevice& device, Cudnn& cudnn, const Convolutio
   const auto results = convolve_on_cpu(shape, dtype != DType::kFloat32);
   for (std::size_t index = 0; index < results.size(); ++index) {
     const auto role = static_cast<GemmRole>(index);
-    const Cudnn::Operation& operation = cudnn.prepare(
-        shape, precision, role, {inputs->data(), searched->data(), workspace->data()});
+    ConvolutionBuffers buffers{.inputs = inputs->data(),
+                               .outputs = searched->data(),
+                               .workspace = workspace->data(),
+                               .w_begin = places.w,
+                               .y_begin = places.y};
+    const Cudnn::Operation& operation = cudnn.prepare(shape, precision, role, buffers);
     // The search has left right values in its buffer, so the check takes a new one.
     const auto outputs = device.allocate(searched->size());
-    cudnn.enqueue(operation, {inputs->data(), outputs->data(), workspace->data()}, *stream);
+    buffers.outputs = outputs->data();
+    cudnn.enqueue(operation, buffers, *stream);
     stream->synchronize();
     const std::vector<float>& expected = results[index];
-    const Bytes offset = role == GemmRole::kWeightGradient ? plan.w * size_of(dtype) : 0;
+    const Bytes offset = std::array{places.y, std::int64_t{0}, places.w}.at(index) * size_of(dtype);
     const auto found = download_floats(device, outputs->data() + offset, expected.size(), dtype);
     const float tolerance = tolerance_for(expected, precision);
     for (std::size_t i = 0; i < found.size(); ++i) {

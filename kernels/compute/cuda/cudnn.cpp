@@ -45,14 +45,20 @@ struct CudnnTensors {
 
 CudnnTensors tensors_of(const Cudnn::Operation& operation, const ConvolutionBuffers& buffers) {
   const CudnnDescriptors& described = operation.descriptors;
-  const Bytes weights_at = operation.plan.w * operation.element_bytes;
-  const CudnnTensors::Input x{described.x.get(), buffers.inputs};
-  const CudnnTensors::Input w{described.w.get(), buffers.inputs + weights_at};
-  const CudnnTensors::Input dy{described.y.get(),
-                               buffers.inputs + operation.plan.dy * operation.element_bytes};
-  if (operation.role == GemmRole::kForward) return {x, w, dy.descriptor, buffers.outputs};
-  if (operation.role == GemmRole::kInputGradient) return {w, dy, x.descriptor, buffers.outputs};
-  return {x, dy, w.descriptor, buffers.outputs + weights_at};
+  const Bytes x_at = buffers.x_begin * operation.element_bytes;
+  const Bytes w_at = buffers.w_begin * operation.element_bytes;
+  const Bytes y_at = buffers.y_begin * operation.element_bytes;
+  const auto input = [&](const CudnnObject& descriptor, Bytes offset) {
+    return CudnnTensors::Input{descriptor.get(), buffers.inputs + offset};
+  };
+  if (operation.role == GemmRole::kForward)
+    return {input(described.x, x_at), input(described.w, w_at), described.y.get(),
+            buffers.outputs + y_at};
+  if (operation.role == GemmRole::kInputGradient)
+    return {input(described.w, w_at), input(described.y, y_at), described.x.get(),
+            buffers.outputs + x_at};
+  return {input(described.x, x_at), input(described.y, y_at), described.w.get(),
+          buffers.outputs + w_at};
 }
 
 const CudnnApi::Operation& functions_of(const CudnnApi& api, const Cudnn::Operation& operation) {
@@ -128,7 +134,7 @@ const Cudnn::Operation& Cudnn::prepare(const Convolution& shape, GemmPrecision p
   const std::tuple key{shape, precision, role};
   if (const auto known = prepared_.find(key); known != prepared_.end()) return known->second;
   start();
-  Operation operation{CudnnDescriptors(*api_, shape, precision), ConvolutionPlan(shape), role,
+  Operation operation{CudnnDescriptors(*api_, shape, precision), convolution_workspace(shape), role,
                       size_of(stored_as(precision))};
   choose_algorithm(operation, precision, buffers);
   return prepared_.emplace(key, std::move(operation)).first->second;
@@ -139,7 +145,7 @@ void Cudnn::choose_algorithm(Operation& operation, GemmPrecision precision,
   const CudnnApi::Operation& functions = functions_of(*api_, operation);
   const auto [a, b, c_descriptor, c] = tensors_of(operation, buffers);
   void* const convolution = operation.descriptors.convolution.get();
-  const auto room = static_cast<std::size_t>(operation.plan.workspace);
+  const auto room = static_cast<std::size_t>(operation.workspace_bytes);
   std::array<CudnnApi::Algorithm, 8> algorithms{};
   int found = 0;
   check(api_->set_stream(handle_.get(), as_cuda(*search_stream_)), "cudnnSetStream");
@@ -170,7 +176,7 @@ int Cudnn::run(const Operation& operation, const ConvolutionBuffers& buffers, St
   return functions_of(*api_, operation)
       .run(handle_.get(), &one, a.descriptor, a.data, b.descriptor, b.data,
            operation.descriptors.convolution.get(), operation.algorithm, buffers.workspace,
-           static_cast<std::size_t>(operation.plan.workspace), &zero, c_descriptor, c);
+           static_cast<std::size_t>(operation.workspace_bytes), &zero, c_descriptor, c);
 }
 
 void Cudnn::enqueue(const Operation& operation, const ConvolutionBuffers& buffers, Stream& stream) {

@@ -27,11 +27,15 @@ struct CudnnDescriptors {
   CudnnObject x, w, y, convolution;
 };
 
-/// Device memory with at least the sizes that ConvolutionPlan gives.
+/// Device memory for one operation. The tensor that it writes is in the outputs, and the other two
+/// are in the inputs.
 struct ConvolutionBuffers {
-  const std::byte* inputs;
-  std::byte* outputs;
-  std::byte* workspace;
+  const std::byte* inputs = nullptr;
+  std::byte* outputs = nullptr;
+  std::byte* workspace = nullptr;  ///< of at least convolution_workspace()
+  std::int64_t x_begin = 0;        ///< These three count elements.
+  std::int64_t w_begin = 0;
+  std::int64_t y_begin = 0;
 };
 
 /// Keeps the algorithm of each shape, so that all cases of a run use the same. The device must
@@ -41,7 +45,7 @@ class Cudnn {
   /// One of a convolution's three operations, ready to be enqueued.
   struct Operation {
     CudnnDescriptors descriptors;
-    ConvolutionPlan plan;
+    Bytes workspace_bytes;
     GemmRole role;
     Bytes element_bytes;
     int algorithm = 0;

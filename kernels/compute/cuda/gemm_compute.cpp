@@ -50,11 +50,29 @@ class CudaGemmCompute final : public PlannedCompute {
   void resume(Stream& /*stream*/) override { device_.make_current(); }
 
  private:
-  using Operations = std::vector<const Cudnn::Operation*>;
+  struct PlacedOperation {
+    const Cudnn::Operation* operation;
+    ConvolutionBuffers buffers;
+  };
+  using Operations = std::vector<PlacedOperation>;
   static constexpr Bytes kFloat = sizeof(float);
 
-  [[nodiscard]] ConvolutionBuffers buffers() const {
-    return {inputs_->data(), outputs_->data(), workspace_->data()};
+  // Returns the convolution that replaces a GEMM, on that GEMM's operands. A transposed one has X
+  // and Y exchanged.
+  PlacedOperation operation_for(const GemmCall& call, const LayerWork& work) {
+    ConvolutionBuffers buffers{.inputs = inputs_->data(),
+                               .outputs = outputs_->data(),
+                               .workspace = workspace_->data(),
+                               .x_begin = call.x_begin,
+                               .w_begin = call.w_begin,
+                               .y_begin = call.y_begin};
+    GemmRole role = call.role;
+    if (work.transposed) {
+      std::swap(buffers.x_begin, buffers.y_begin);
+      if (call.role == GemmRole::kForward) role = GemmRole::kInputGradient;
+      if (call.role == GemmRole::kInputGradient) role = GemmRole::kForward;
+    }
+    return {&cudnn_->prepare(work.convolution.value(), blas_.precision(), role, buffers), buffers};
   }
 
   // Returns why the layer keeps its GEMMs, or "". On a GPU that it has no kernels for, cuDNN may
@@ -62,17 +80,14 @@ class CudaGemmCompute final : public PlannedCompute {
   std::string try_cudnn(const LayerWork& work, std::size_t index) {
     if (cudnn_ == nullptr) return "the config has 'convolutions: gemm'";
     if (work.axes > 2) return "Mergewise does not give 3-D convolutions to cuDNN";
-    if (!work.convolution) return "the model file lacks their geometry";
-    const auto prepare = [&](GemmRole role) {
-      return &cudnn_->prepare(*work.convolution, blas_.precision(), role, buffers());
-    };
+    const std::vector<GemmCall>& gemms = plan().forward[index].gemms;
+    if (!work.convolution || gemms.size() != 1) return "the model file lacks their geometry";
     try {
-      Operations forward{prepare(work.transposed ? GemmRole::kInputGradient : GemmRole::kForward)};
+      Operations forward{operation_for(gemms.front(), work)};
+      // PyTorch computes the input's gradient first.
       Operations backward;
-      if (work.input_gradient)
-        backward.push_back(
-            prepare(work.transposed ? GemmRole::kForward : GemmRole::kInputGradient));
-      if (work.weight_gradient) backward.push_back(prepare(GemmRole::kWeightGradient));
+      for (const GemmCall& call : plan().backward[index].gemms)
+        backward.insert(backward.begin(), operation_for(call, work));
       operations_[&plan().forward[index]] = std::move(forward);
       operations_[&plan().backward[index]] = std::move(backward);
     } catch (const Error& error) {
@@ -87,7 +102,8 @@ class CudaGemmCompute final : public PlannedCompute {
       return enqueue_gemm_pass(blas_, stream, pass, inputs_->data(), outputs_->data());
     }
     try {
-      for (const auto* operation : found->second) cudnn_->enqueue(*operation, buffers(), stream);
+      for (const auto& [operation, buffers] : found->second)
+        cudnn_->enqueue(*operation, buffers, stream);
     } catch (const BackendError& error) {
       throw BackendError(fmt::format("layer {}: {}", pass.layer, error.what()));
     }
@@ -102,6 +118,10 @@ class CudaGemmCompute final : public PlannedCompute {
   std::map<const GemmPass*, Operations> operations_;  // They replace these passes of the plan.
   ConvolutionCounts counts_;
 };
+
+Bytes cache_of(const CudaDevice& device) {
+  return device.gpu().l2_cache > 0 ? device.gpu().l2_cache : kAssumedGpuCache;
+}
 
 Bytes free_memory(const CudaDevice& device) {
   device.make_current();
@@ -125,7 +145,7 @@ std::string unsupported_by_gpu(const Gpu& gpu, GemmPrecision precision) {
 void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers, Bytes gradients,
                        bool cudnn, DType stored) {
   const Bytes workspace = layers.empty() ? 0 : kCublasWorkspace;
-  check_gemm_memory(make_gpu_plan(layers, cudnn, stored), gradients, 1,
+  check_gemm_memory(make_gpu_plan(layers, cudnn, stored, cache_of(device)), gradients, 1,
                     std::max<Bytes>(free_memory(device) - workspace, 0),
                     fmt::format("on GPU {}", device.gpu().number));
 }
@@ -137,7 +157,7 @@ std::unique_ptr<Compute> make_cuda_gemm_compute(
     throw UnsupportedError(why + ": use fp32");
   check_cuda_memory(device, layers, 0, cudnn != nullptr, stored_as(precision));
   auto compute = std::make_unique<CudaGemmCompute>(
-      device, make_gpu_plan(layers, cudnn != nullptr, stored_as(precision)),
+      device, make_gpu_plan(layers, cudnn != nullptr, stored_as(precision), cache_of(device)),
       std::move(backward_layers), precision);
   compute->prepare_convolutions(layers, cudnn);
   return compute;

@@ -12,7 +12,12 @@ namespace {
 
 // Returns a sweep that moves half the bytes.
 MemorySweep halved(const MemorySweep& sweep) {
-  return {sweep.floats / 2, sweep.read_period / 2, sweep.written_period / 2};
+  return {.floats = sweep.floats / 2,
+          .read_period = sweep.read_period / 2,
+          .written_period = sweep.written_period / 2,
+          .saved_floats = sweep.saved_floats / 2,
+          .saved_begin = sweep.saved_begin / 2,
+          .written_begin = sweep.written_begin / 2};
 }
 
 void enqueue(Cublas& blas, Stream& stream, const GemmPass& pass, const std::byte* inputs,
@@ -27,8 +32,9 @@ void enqueue(Cublas& blas, Stream& stream, const GemmPass& pass, const std::byte
   auto* to = reinterpret_cast<float*>(outputs);
   if (pass.lookup.scatter) {
     const auto table = static_cast<std::size_t>(pass.lookup.rows * pass.lookup.width);
-    check_call(cudaMemsetAsync(to, 0, table * sizeof(float), as_cuda(stream)), "cudaMemsetAsync",
-               blas.where());
+    check_call(
+        cudaMemsetAsync(to + pass.lookup.written_begin, 0, table * sizeof(float), as_cuda(stream)),
+        "cudaMemsetAsync", blas.where());
   }
   const bool half = stored_as(blas.precision()) != DType::kFloat32;
   launch_kernels(blas.where(), [&] {

@@ -7,6 +7,7 @@
 #include "kernels/primitives/cuda/tiles.cuh"
 #include "kernels/primitives/half.hpp"
 
+#include <algorithm>
 #include <cstdint>
 
 namespace mergewise {
@@ -59,7 +60,7 @@ __device__ void sweep_vectors(const float* from, float* to, std::uint64_t floats
 __global__ void sweep_parts(MemorySweep sweep, const float* __restrict__ inputs,
                             float* __restrict__ outputs) {
   for (SweepPart part = next_part(sweep); part.floats > 0; part = next_part(sweep, part))
-    sweep_vectors(inputs + part.read, outputs + part.written,
+    sweep_vectors(inputs + read_offset(sweep, part), outputs + sweep.written_begin + part.written,
                   static_cast<std::uint64_t>(part.floats));
 }
 
@@ -82,19 +83,24 @@ void enqueue_lookup(const TableLookup& lookup, const float* inputs, float* outpu
                     CUstream_st* stream) {
   if (lookup.positions == 0) return;
   const LaunchShape shape = shape_for_warps(static_cast<std::uint64_t>(lookup.positions));
+  const float* const from = inputs + lookup.read_begin;
+  float* const to = outputs + lookup.written_begin;
   if (lookup.scatter) {
-    launch(Kernel{"add_rows", add_rows}, shape, stream, lookup, inputs, outputs);
+    launch(Kernel{"add_rows", add_rows}, shape, stream, lookup, from, to);
   } else {
-    launch(Kernel{"gather_rows", gather_rows}, shape, stream, lookup, inputs, outputs);
+    launch(Kernel{"gather_rows", gather_rows}, shape, stream, lookup, from, to);
   }
 }
 
 void enqueue_sweep(const MemorySweep& sweep, const float* inputs, float* outputs,
                    CUstream_st* stream) {
   if (sweep.floats == 0) return;
-  MERGEWISE_CHECK((sweep.floats | sweep.read_period | sweep.written_period) % 4 == 0,
+  const std::int64_t sizes =
+      sweep.floats | sweep.read_period | sweep.written_period | sweep.saved_floats;
+  MERGEWISE_CHECK((sizes | sweep.saved_begin | sweep.written_begin) % 4 == 0,
                   "a sweep consists of whole vectors");
-  const auto longest = static_cast<std::uint64_t>(next_part(sweep).floats);
+  const auto longest =
+      static_cast<std::uint64_t>(std::min({sweep.floats, sweep.read_period, sweep.written_period}));
   launch(Kernel{"sweep_parts", sweep_parts}, shape_for((longest - 1) / 4 / kLoadsInFlight + 1),
          stream, sweep, inputs, outputs);
 }

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from mergewise_track import problems
 from mergewise_track.cases import Fields, nonempty_fields
-from mergewise_track.readers import files, mergewise_json
+from mergewise_track.readers import files, mergewise_json, methods
 from mergewise_track.readers.case_identity import fields_of
 from mergewise_track.readers.config import Config
 from mergewise_track.readers.content import Content
@@ -105,22 +105,6 @@ def _as_plan_file(plan: result_types.Plan) -> Plan:
     )
 
 
-def _model_of(case: result_types.Case, result: Result) -> int:
-    """Returns the latest method, up to the result's own, that changed how this case's times are modeled."""
-    # Since method 9, 16-bit gathers slow compute by their own bytes, and a ranking keeps the safer of two plans.
-    gathers_16_bits = case.strategy == "megatron" and case.gathered_dtype in ("bf16", "fp16")
-    if result.method >= 9 and result.simulated and case.cluster and (gathers_16_bits or result.verdict.clusters):
-        return 9
-    # Method 8 corrected BERT's throughputs on the V100, and prices a half of an all-reduce by the other measured half.
-    is_bert_on_v100 = case.accelerator == "v100" and case.workload.name.startswith("bert")
-    if result.method >= 8 and result.simulated and (is_bert_on_v100 or "costs_scaled" in case.flags):
-        return 8
-    # Since method 7, Megatron's ranks update only their shards.
-    if result.method >= 7 and case.options.get("distributed_optimizer") == "true":
-        return 7
-    return 4 if result.method >= 4 and case.cluster else 1
-
-
 def _of_result(result: Result) -> list[DeterministicFields]:
     names = {
         key: [tensor.name for tensor in msgspec.convert(profile.get("tensors", []), list[Tensor])]
@@ -134,9 +118,9 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         facts = _of_plan(fields, _as_plan_file(case.plan)) if case.plan else DeterministicFields(fields)
         facts.earlier_fields = earlier if earlier != fields else {}
         facts.tensors = names.get(case.profile, [])
-        facts.planner = mergewise_json.planner_of(case, result.method, case.profile in tables)
+        facts.planner = methods.planner_of(case, result.method, case.profile in tables)
         facts.follows_nccl = case.options.get("completion") == "async" and "completion" not in fields
-        facts.model = _model_of(case, result)
+        facts.model = methods.model_of(case, result)
         sent = case.compression.planned_bytes if case.compression else None
         facts.numbers |= _numbers(
             {"predicted time": case.predicted_ns, "optimal time": case.optimal_ns, "number of compressed bytes": sent}

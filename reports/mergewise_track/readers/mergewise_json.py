@@ -27,6 +27,7 @@ from mergewise_track.cases import (
 )
 from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details, amounts, margin_between, quotient
+from mergewise_track.readers import methods
 from mergewise_track.readers.case_identity import dtype_field, fields_of
 from mergewise_track.readers.config import Config
 from mergewise_track.readers.mergewise_details import Profile, costs_of, link_ns, plan_id
@@ -34,18 +35,7 @@ from mergewise_track.readers.mergewise_software import rule_of, software_of
 
 RESULT = "mergewise/result/1"
 CALIBRATION = "mergewise/calibration/1"
-# The batches of the config `cluster`, before and since method 3.
-_CLUSTER_BATCHES = {
-    "resnet50": (32, 256),
-    "inception_v3": (32, 448),
-    "densenet121": (32, 384),
-    "bert_base": (16, 288),
-    "gpt2": (4, 56),
-}
 _JOB_FIELDS = ("workload", "batch", "comm_ratio", "ratio_of", "grad_dtype", "compressor", "sweep", "ranks")
-_PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
-# From this rate on, method 9 left a single GPU's emulated link as it was.
-_FAST_NETWORK_GBPS = 100
 
 
 class Environment(Struct):
@@ -146,91 +136,8 @@ def _measured(case: Case) -> tuple[float | None, problems.Problem | None]:
     return value, problems.Problem("untimed", "it has no samples") if value is None else None
 
 
-def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = False) -> int:
-    """Returns the latest method, up to the result's own, that changed how this case gets its plan."""
-    # Methods 2 and 8 changed the line that these two fit to a table.
-    fits_a_line = case.strategy in ("mg_wfbp", "omgs") and has_table and case.options.get("costs") != "table"
-    if method >= 8 and fits_a_line:
-        return 8
-    # Method 7 added ZeRO's waits, and another search for MergeComp's plan in the performance model.
-    if method >= 7 and (case.strategy == "deepspeed" or case.strategy == "mergecomp" and not case.probes):
-        return 7
-    changed = (
-        fits_a_line
-        or case.strategy == "mergecomp"
-        and bool(case.probes)
-        or case.strategy in _PLANNED_BY_COSTS
-        and beside_compute
-    )
-    return min(method, 2) if changed else 1
-
-
-def _earlier_batch(case: Case, result: Result, config: Config) -> int:
-    if result.method < 3 or config.name != "cluster":
-        return 0
-    # Each of these models has a batch of its own, so the batch tells which one a case has.
-    return next((old for old, new in _CLUSTER_BATCHES.values() if new == case.workload.batch), 0)
-
-
 def _name_with_batch(fields: Fields, batch: int) -> str:
     return name_of(fields | {"batch": str(batch)} if "batch" in fields else fields)
-
-
-def _holds_two_sms_alone(case: Case, config: Config) -> bool:
-    """Whether one GPU emulates a slow link for this case, and nobody chose the number of thread blocks."""
-    swept = dict(setting.split("=", 1) for setting in case.sweep.split() if "=" in setting)
-    has_given_blocks = str(swept.get("max_ctas", config.nccl.get("max_ctas", 0))) != "0"
-    if case.ranks != 1 or not case.link or has_given_blocks:
-        return False
-    return any(gbps and gbps < _FAST_NETWORK_GBPS for gbps in (case.link.gbps, config.link.get("gbps")))
-
-
-def _has_raised_priority(case: Case, config: Config) -> bool:
-    return config.compute.get("priority") == "own" and case.strategy in ("fsdp", "horovod")
-
-
-def _work_of(case: Case, result: Result, config: Config, profile: Profile | None) -> int:
-    # Method 9 changed the thread blocks of a slow emulated link, and the stream of FSDP2 and Horovod.
-    has_other_contention = _holds_two_sms_alone(case, config) or _has_raised_priority(case, config)
-    if result.method >= 9 and result.environment.get("gpu") and has_other_contention:
-        return 9
-    # Methods 7 and 8 changed the thread blocks of the waits that slow a real link, and method 7 also their start.
-    if result.method >= 7 and result.environment.get("gpu") and case.workload.slowed_link and not case.link:
-        return min(result.method, 8)
-    # Method 6 changed how NCCL sends the halves of an uneven bucket, unless the config says how.
-    pads = result.method >= 6 and config.nccl.get("uneven_shards", "in_place") == "in_place" and not case.link
-    if pads and result.environment.get("gpu") and case.plan and "reduce_scatter" in case.plan.collectives:
-        return 6
-    # Method 5 added the loss of language models.
-    if result.method >= 5 and config.has_real_gemms and profile and profile.is_language_model():
-        return 5
-    # Method 3 brought a faster kernel for norms and activations, and aligned the compressed messages.
-    has_new_kernels = result.environment.get("gpu") and (config.has_real_gemms or case.compressor != "none")
-    return 3 if result.method >= 3 and has_new_kernels else 1
-
-
-def _gpu_load(method: int) -> int:
-    """Method 5 shortened the kernels beside which a GPU's collectives are calibrated."""
-    return 5 if method >= 5 else 1
-
-
-def _planner_beside_real_layers(case: Case, method: int) -> int:
-    """Method 8 added the time that a collective queues behind a GPU's layers to the calibrated costs.
-
-    Method 9 counts it only while a layer runs.
-    """
-    follows_costs = case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority")
-    if method >= 8 and (follows_costs or case.strategy == "deferred_gather" or "tuned" in case.options.values()):
-        return min(method, 9)
-    return _gpu_load(method) if follows_costs else 1
-
-
-def _predictor_of(case: Case, result: Result, config: Config) -> int:
-    """Method 9 shortened the prediction of each collective that starts while no layer of a GPU runs."""
-    # DDP's default has too few of them for that to reach a threshold.
-    is_default_ddp = case.strategy == "ddp" and not case.named_options
-    has_queueing = result.environment.get("gpu") and config.has_real_gemms
-    return 9 if result.method >= 9 and has_queueing and not is_default_ddp else 1
 
 
 def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> list[Measurement]:
@@ -280,14 +187,15 @@ def _overlap_cost(case: Case) -> float:
 def _details(
     case: Case, fields: Fields, result: Result, config: Config, profile: Profile | None, value: float | None
 ) -> Details:
-    workload, plan, earlier_batch = case.workload, case.plan, _earlier_batch(case, result, config)
+    workload, plan, earlier_batch = case.workload, case.plan, methods.earlier_batch(case, result, config)
     costs = costs_of(profile, plan, case.compressor_id, workload.bytes or 0) if profile and plan else {}
     calibrated = any(calibration.profile == case.profile for calibration in result.calibrations)
     beside_compute = calibrated and config.has_real_gemms
     # Any calibration can give a table, so the planner must not depend on the form that this one gave.
-    planner = planner_of(case, result.method, calibrated or bool(profile and profile.has_table()), beside_compute)
+    has_table = calibrated or bool(profile and profile.has_table())
+    planner = methods.planner_of(case, result.method, has_table, beside_compute)
     if beside_compute and result.environment.get("gpu"):
-        planner = max(planner, _planner_beside_real_layers(case, result.method))
+        planner = max(planner, methods.planner_beside_real_layers(case, result.method))
     sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
     link, is_fitted = workload.slowed_link, workload.requested_comm_ratio and not result.repeats
     passes_ns = (workload.forward_ns or 0) + (workload.backward_ns or 0)
@@ -298,8 +206,8 @@ def _details(
         unslowed=amounts({sent: (case.collectives_ns or 0) - case.slowed_by_ns}) if sent and case.slowed_by_ns else {},
         label="" if case.row.label == case.strategy else case.row.label,
         planner=planner,
-        work=_work_of(case, result, config, profile),
-        predictor=_predictor_of(case, result, config),
+        work=methods.work_of(case, result, config, profile),
+        predictor=methods.predictor_of(case, result, config),
         earlier_batch=earlier_batch,
         earlier_name=_name_with_batch(fields, earlier_batch) if earlier_batch else "",
         ratio_batch=ratio_batch,
@@ -378,7 +286,7 @@ def _points(record: Record) -> list[Measurement]:
         software["hosts"] = " ".join(hosts)
     # A calibration cannot be resumed, so its start and its times identify it.
     digest = hashlib.sha256(msgspec.json.encode([record.started, record.calibrations])).hexdigest()[:16]
-    load = _gpu_load(record.method) if record.environment.gpu else 1
+    load = methods.calibration_load_of(record.method, on_gpus=bool(record.environment.gpu))
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
     return [
         Measurement(

@@ -200,3 +200,26 @@ def test_the_standard_rankings_measure_all_their_jobs(run, machine, config, gpus
         job = case["workload"]
         assert job["comm_ratio"] == pytest.approx(job["requested_comm_ratio"], rel=0.1), job
     assert result["verdict"]["scores"] and "Virtual times" in machine.page()
+
+
+def test_short_layers_are_planned_with_their_own_latency(run):
+    """BERT's kernels at this batch are shorter than those beside which the collectives were calibrated."""
+    _, result = run(
+        2, "h100", "papers", "--model", "bert_base", "--compressor", "none", "--strategy", "ddp,wfbp,mg_wfbp"
+    )
+    ddp, wfbp, mg_wfbp = (case["summary"]["median_ns"] for case in result["cases"])
+    assert result["profiles"][result["cases"][0]["profile"]]["queueing_ns"] < 0
+    assert mg_wfbp < 1.04 * ddp and result["cases"][1]["predicted_ns"] == pytest.approx(wfbp, rel=0.3)
+
+
+def test_a_network_that_is_too_fast_leads_to_a_run_on_the_same_gpus(run):
+    output, _ = run(2, "h100", "papers", "--model", "resnet50", "--compressor", "none", "--strategy", "ddp,mg_wfbp")
+    assert "too fast for merging to matter: `mergewise run papers_real --device cuda`" in " ".join(output.split())
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("gpus", [1, 8])
+def test_every_job_of_papers_real_reaches_its_ratio(run, gpus):
+    _, result = run(gpus, "h100", "papers_real")
+    assert len(result["cases"]) == 4 * 9
+    assert all(case["workload"]["comm_ratio"] == pytest.approx(1, abs=0.1) for case in result["cases"])

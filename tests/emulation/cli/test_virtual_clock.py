@@ -228,6 +228,13 @@ def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_
     assert ("host_bound" in case["flags"]) == is_due
 
 
+@pytest.mark.parametrize(("compressor", "advises_graphs"), [("none", True), ("dgc", False)])
+def test_a_gpu_that_waits_is_advised_graphs_only_where_they_work(machine, compressor, advises_graphs):
+    keys = {"workloads": [{"model": "resnet18", "batch": 1}], "link": LINK | {"a_us": 5, "gbps": 3200}}
+    output = " ".join(machine.run(**SMALL | keys, compressors=[compressor], PTX_CLOCK="h100").split())
+    assert "waited for its host" in output and ("`graphs: true`" in output) == advises_graphs
+
+
 @pytest.mark.parametrize(
     ("gpu", "arithmetic", "edge"), [("h100", "bf16", 3456), ("t4", "fp16", 1280), ("t4", "fp32", 640)]
 )

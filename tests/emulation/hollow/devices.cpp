@@ -73,6 +73,7 @@ int properties(cudaDeviceProp* out, int gpu) {
   out->major = usable / 10;
   out->minor = usable % 10;
   out->multiProcessorCount = gpu_model().sms;
+  out->l2CacheSize = (capability() < 80 ? 4 : 50) << 20;
   out->totalGlobalMem = gpu_model().speed.memory_bytes;
   return 0;
 }

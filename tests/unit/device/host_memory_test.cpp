@@ -43,6 +43,14 @@ TEST_F(AvailableMemory, IsTheMachinesWhenThereIsNoLimit) {
   EXPECT_EQ(available_memory(root_), 1000 * 1024);
 }
 
+TEST_F(AvailableMemory, TheLastLevelCacheIsTheLargestOne) {
+  EXPECT_EQ(last_level_cache(root_), 32 << 20);
+  write("sys/devices/system/cpu/cpu0/cache/index0/size", "48K\n");
+  write("sys/devices/system/cpu/cpu0/cache/index3/size", "107520K\n");
+  write("sys/devices/system/cpu/cpu0/cache/uevent", "");
+  EXPECT_EQ(last_level_cache(root_), 105 << 20);
+}
+
 TEST_F(AvailableMemory, IsUnlimitedWhenNothingCanBeRead) {
   EXPECT_EQ(available_memory(root_), std::numeric_limits<Bytes>::max());
 }

@@ -183,5 +183,22 @@ TEST(GemmPass, SweepsAsManyFloatsAsItSaysOverAndOver) {
   EXPECT_EQ(outputs, wanted);
 }
 
+TEST(GemmPass, SweepsSavedActivationsFromTheirOwnPlace) {
+  GemmPass pass;
+  pass.sweep = {.floats = 8,
+                .read_period = 8,
+                .written_period = 8,
+                .saved_floats = 3,
+                .saved_begin = 20,
+                .written_begin = kGap};
+  const Floats inputs = integers(23);
+  Floats outputs = untouched(kGap + 8);
+  run_gemm_pass(pass, inputs.data(), outputs.data());
+  Floats wanted = untouched(kGap);
+  for (const std::size_t i : {20U, 21U, 22U, 0U, 1U, 2U, 3U, 4U})
+    wanted.push_back(0.5F * inputs[i]);
+  EXPECT_EQ(outputs, wanted);
+}
+
 }  // namespace
 }  // namespace mergewise

@@ -2,6 +2,7 @@
 #include "kernels/compute/gemm_plan.hpp"
 
 #include "bench/core/error.hpp"
+#include "kernels/compute/operand_places.hpp"
 #include "layer_samples.hpp"
 
 #include <gmock/gmock.h>
@@ -33,7 +34,7 @@ Stretch stretch(std::int64_t begin, std::int64_t floats) { return {begin, begin 
 // Where the operands of a call lie, all products of it together: those that are read, then the one
 // that is written.
 std::vector<Stretch> operands(const GemmCall& call) {
-  std::vector<Stretch> xwy{stretch(0, call.count * call.block_rows * call.k),
+  std::vector<Stretch> xwy{stretch(call.x_begin, call.count * call.block_rows * call.k),
                            stretch(call.w_begin, call.count * call.n * call.k),
                            stretch(call.y_begin, call.count * call.m * call.n)};
   const std::size_t written = call.role == GemmRole::kForward         ? 2
@@ -57,11 +58,13 @@ void expect_sound(const GemmPass& pass, const GemmPlan& plan) {
     EXPECT_GE(lies[2].first, 0);
     EXPECT_LE(lies[2].second, plan.output_floats);
   }
-  const auto& [rows, width, positions, scatter] = pass.lookup;
-  EXPECT_LE(width * (scatter ? positions : rows), plan.input_floats);
-  EXPECT_LE(width * (scatter ? rows : positions), plan.output_floats);
-  EXPECT_LE(pass.sweep.read_period, plan.input_floats);
-  EXPECT_LE(pass.sweep.written_period, plan.output_floats);
+  const auto& [rows, width, positions, scatter, read_begin, written_begin] = pass.lookup;
+  EXPECT_LE(read_begin + width * (scatter ? positions : rows), plan.input_floats);
+  EXPECT_LE(written_begin + width * (scatter ? rows : positions), plan.output_floats);
+  const MemorySweep& sweep = pass.sweep;
+  EXPECT_LE(sweep.read_period - sweep.saved_floats, plan.input_floats);
+  EXPECT_LE(sweep.saved_begin + sweep.saved_floats, plan.input_floats);
+  EXPECT_LE(sweep.written_begin + sweep.written_period, plan.output_floats);
 }
 
 TEST(GemmPlan, HasEveryFlopOfEveryLayer) {
@@ -127,24 +130,48 @@ TEST(GemmPlan, BackwardHasTheGradientByWeightAndThenByInput) {
   EXPECT_THAT(roles(plan.backward[1]), ElementsAre(GemmRole::kWeightGradient));
 }
 
-TEST(GemmPlan, BuffersFitTheNeediestLayer) {
-  // Reads 333 rows of 72 inputs, the weight of 16 x 72 and the gradient of 3000 x 16 outputs;
-  // writes that many outputs, or the gradients of the others. Operands begin at multiples of 16.
-  const GemmPlan alone = make_gemm_plan({conv()});
-  EXPECT_EQ(alone.input_floats, 333 * 72 + 8 + 16 * 72 + 3000 * 16);
-  EXPECT_EQ(alone.output_floats, 3000 * 16);
-  EXPECT_EQ(alone.largest_layer, "conv1");
-  // Less than the convolution reads, more than it writes.
-  const GemmPlan mixed = make_gemm_plan({conv(), relu(8 * 25'000)});
-  EXPECT_EQ(mixed.input_floats, alone.input_floats);
-  EXPECT_EQ(mixed.output_floats, 50'000);
-  EXPECT_EQ(mixed.memory(), 4 * (mixed.input_floats + mixed.output_floats));
-  EXPECT_EQ(mixed.largest_layer, "conv1");
+TEST(GemmPlan, OperandsLieInTheirBuffersWhereverTheRingEnds) {
+  for (const Bytes cache : {1, 1000, 30'000, 1'000'000}) {
+    const GemmPlan plan = make_gemm_plan(layers_of_every_kind(3), kMinHostRows, cache);
+    for (const GemmPass& pass : plan.forward) expect_sound(pass, plan);
+    for (const GemmPass& pass : plan.backward) expect_sound(pass, plan);
+  }
 }
 
-TEST(GemmPlan, MemoryGrowsWithTheLargestLayerAndNotWithTheirNumber) {
-  const Bytes one = make_gemm_plan({conv()}).memory();
-  EXPECT_EQ(make_gemm_plan(std::vector<LayerWork>(20, conv())).memory(), one);
+TEST(GemmPlan, AModelThatIsSmallerThanTheRingGetsOnlyItsOwnOperands) {
+  // X has 333 rows of 72, W is 16 x 72, and Y is 3000 x 16. Operands begin at multiples of 64.
+  constexpr std::int64_t kX = 333 * 72 + 24;
+  constexpr std::int64_t kW = 16 * 72;
+  constexpr std::int64_t kY = 3000 * 16;
+  const GemmPlan plan = make_gemm_plan({conv()}, kMinHostRows, 1 << 20);
+  EXPECT_EQ(plan.input_floats, kY + kW + kX + kW);
+  EXPECT_EQ(plan.output_floats, kX + kY + kW);
+  EXPECT_EQ(plan.memory(), 4 * (plan.input_floats + plan.output_floats));
+  EXPECT_EQ(make_gemm_plan({relu(800), conv(), relu(800)}).largest_layer, "conv1");
+}
+
+TEST(GemmPlan, MemoryGrowsWithTheLargestLayerAndTheCacheAndNotWithTheDepth) {
+  constexpr Bytes kCache = 1 << 20;
+  const auto memory = [](std::size_t depth) {
+    return make_gemm_plan(std::vector<LayerWork>(depth, conv()), kMinHostRows, kCache).memory();
+  };
+  for (const std::size_t depth : {50U, 333U, 5000U}) {
+    EXPECT_GT(memory(depth), kCachesPerRing * kCache);
+    EXPECT_LT(memory(depth), 2 * kCachesPerRing * kCache + memory(1));
+  }
+}
+
+TEST(GemmPlan, SweepsSaveTheirOutputsAndReadThemBackFromOtherAddresses) {
+  LayerWork add = relu(8 * 640, 640);
+  add.kind = LayerKind::kAdd;
+  const GemmPlan plan = make_gemm_plan({relu(8 * 640, 640), relu(8 * 640, 640), add});
+  EXPECT_GE(plan.forward[1].sweep.written_begin, plan.forward[0].sweep.written_begin + 640);
+  EXPECT_EQ(plan.forward[1].sweep.saved_floats, 0);
+  // Half of what the backward pass reads is the gradient, which it gets from the layer before.
+  EXPECT_EQ(plan.backward[1].sweep.saved_floats, 640);
+  EXPECT_GE(plan.backward[0].sweep.saved_begin, plan.backward[1].sweep.saved_begin + 640);
+  EXPECT_EQ(plan.backward[0].sweep.written_begin, plan.backward[1].sweep.written_begin);
+  EXPECT_EQ(plan.backward[2].sweep.saved_floats, 0);
 }
 
 TEST(GemmPlan, SweepsTheBytesOfLayersWithoutProductsOnly) {
@@ -170,8 +197,8 @@ TEST(GemmPlan, AnEmbeddingLooksUpItsPositionsInItsTable) {
   EXPECT_FALSE(forward.scatter);
   EXPECT_TRUE(plan.backward[0].lookup.scatter);
   EXPECT_EQ(plan.backward[0].sweep.floats, 0);
-  EXPECT_EQ(plan.input_floats, 1000 * 64);
-  EXPECT_EQ(plan.output_floats, 1000 * 64);
+  EXPECT_EQ(plan.input_floats, (24 + 1000) * 64);
+  EXPECT_EQ(plan.output_floats, (24 + 1000) * 64);
 }
 
 TEST(GemmPlan, LayersWithoutWorkAndEmptyProductsRunNothing) {
@@ -197,7 +224,7 @@ TEST(GemmPlan, ProductsBeyondBlasAreRefusedWithTheirLayer) {
 }
 
 // More than any machine has, and room to add more to it.
-auto is_absurd() { return AllOf(Gt(Bytes{1} << 58), Lt(Bytes{1} << 62)); }
+auto is_absurd() { return AllOf(Gt(Bytes{1} << 57), Lt(Bytes{1} << 62)); }
 
 TEST(GemmPlan, AbsurdSizesDoNotOverflow) {
   constexpr std::int64_t kMost = 2147483647;

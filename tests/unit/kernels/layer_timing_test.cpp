@@ -87,19 +87,21 @@ TEST(LayerTiming, WhatDoesNotFitIntoMemoryIsRefused) {
 TEST(LayerTiming, TheNetworkAndTheCeilingsMustFitTogether) {
   const Bytes network = make_gemm_plan({relu(800'000)}).memory();
   const TimingSettings settings = quick(1);
-  const Bytes ceilings = settings.swept_bytes;  // half of it is read, half written
   const auto measure = [&](Bytes available) {
     static_cast<void>(measure_layer_times({relu(800'000)}, settings, available));
   };
-  EXPECT_NO_THROW(measure(network + ceilings));
+  std::string refusal;
   try {
-    measure(network + ceilings - 1);
+    measure(network + settings.swept_bytes - 1);  // Half of that is read, and half written.
     FAIL();
   } catch (const BackendError& error) {
-    EXPECT_THAT(error.what(),
-                AllOf(HasSubstr(std::to_string(network + ceilings)), HasSubstr("layer relu"),
-                      HasSubstr("1.0 MiB for the machine's ceilings")));
+    refusal = error.what();
   }
+  EXPECT_THAT(refusal,
+              AllOf(HasSubstr("layer relu"), HasSubstr("1.1 MiB for the machine's ceilings")));
+  const Bytes needed = std::stoll(refusal.substr(refusal.find('(') + 1));
+  EXPECT_NO_THROW(measure(needed));
+  EXPECT_THROW(measure(needed - 1), BackendError);
 }
 
 TEST(LayerTiming, MeasuringNothingIsABug) {

@@ -29,6 +29,7 @@ RunConfig config_with_all_keys() {
   config.compute_on_gpus = config.compute;
   config.link.emplace().ranks = 2;
   config.link->only_on_one_host = true;
+  config.link->only_on_one_gpu = true;
   config.link->follows_batch = true;
   config.nccl_sweep = {config.nccl.emplace()};
   config.search = "model";

@@ -45,6 +45,28 @@ TEST(Optimal, EqualsBruteForceForMeasuredCosts) {
   }
 }
 
+TEST(Optimal, IsNearBruteForceIfIdleCollectivesAreFaster) {
+  test::Random random(11);
+  int trials = 0;
+  int misses = 0;
+  for (const test::Shape& shape : test::all_shapes()) {
+    for (int round = 0; round < 60; ++round, ++trials) {
+      const auto tensors = random.tensors(static_cast<std::size_t>(random.integer(1, 10)), shape);
+      const LinearCost idle = random.line(shape);
+      Profile profile = test::profile_of(tensors, idle);
+      profile.all_reduce = CollectiveCost();
+      profile.all_reduce->back_to_back = idle;
+      profile.all_reduce->beside_compute = LinearCost{2 * idle.a_ns, 2 * idle.b_ns_per_byte};
+      profile.has_idle_costs = true;
+      const TimeModel model(profile);
+      const Nanoseconds least = test::brute_force(model);
+      EXPECT_LE(planned(model), 1.02 * least);
+      misses += planned(model) > (1 + 1e-9) * least ? 1 : 0;
+    }
+  }
+  EXPECT_LE(misses, trials / 50);
+}
+
 TEST(Optimal, EqualsBruteForceForTwelveTensors) {
   test::Random random(3);
   for (int round = 0; round < 40; ++round) {

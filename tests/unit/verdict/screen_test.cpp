@@ -107,7 +107,7 @@ TEST_F(OneScreen, BlamesTheNetworkOnlyIfItLeavesNothingToGain) {
   add("optimal", 2, 100, 2, 0.1);
   set_compute_and_ratio(100, 0.03);
   EXPECT_THAT(finding(), AllOf(StartsWith("Nothing is measurably faster"), HasSubstr("too fast"),
-                               HasSubstr("run standard")));
+                               HasSubstr("`mergewise run papers_real`")));
   set_compute_and_ratio(60, 2);
   EXPECT_EQ(finding(), "Nothing is measurably faster than DDP's default.");
   add("wfbp", 3, 90);

@@ -113,7 +113,10 @@ cublasStatus_t enqueue(cublasHandle_t handle, const char* call, const Product& p
   // A long run would keep millions of records that nobody takes.
   if (!fake_cuda::is_asynchronous()) {
     const std::lock_guard lock(state().mutex);
-    state().products.push_back(product);
+    Product& recorded = state().products.emplace_back(product);
+    recorded.a = a;
+    recorded.b = b;
+    recorded.c = c;
   }
   const auto work = [=] {
     multiply(product, a, b, c);

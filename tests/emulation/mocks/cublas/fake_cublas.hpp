@@ -28,6 +28,9 @@ struct Product {
   float beta = 0;
   cudaDataType_t type = CUDA_R_32F;  ///< of all three
   cublasComputeType_t compute = CUBLAS_COMPUTE_32F;
+  const void* a = nullptr;
+  const void* b = nullptr;
+  const void* c = nullptr;
 };
 
 /// Returns the GEMMs that were recorded since the last call, and clears the record.

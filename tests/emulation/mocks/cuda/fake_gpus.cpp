@@ -91,6 +91,7 @@ FakeGpus::~FakeGpus() {
   all.calls.clear();
   all.engine = nullptr;
   all.drops_wait = nullptr;
+  all.l2_cache = State::kL2Cache;
   fail_call(0);
 }
 
@@ -107,6 +108,11 @@ void FakeGpus::drop_waits(std::function<bool(const Call&)> is_dropped) {
 std::vector<Call> FakeGpus::calls() const {
   const std::lock_guard lock(state().mutex);
   return state().calls;
+}
+
+void FakeGpus::set_l2_cache(int bytes) {
+  const std::lock_guard lock(state().mutex);
+  state().l2_cache = bytes;
 }
 
 void FakeGpus::forget_calls() {

@@ -54,6 +54,9 @@ class FakeGpus {
   /// Makes cudaStreamWaitEvent() do nothing wherever this returns true. An empty one drops none.
   void drop_waits(std::function<bool(const Call&)> is_dropped);
 
+  /// Sets the size of the L2 cache that the GPUs report from now on. It starts as an H100's.
+  void set_l2_cache(int bytes);
+
   /// Returns the calls since construction or since the record was last cleared.
   [[nodiscard]] std::vector<Call> calls() const;
   void forget_calls();

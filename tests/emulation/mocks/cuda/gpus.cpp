@@ -149,6 +149,7 @@ cudaError_t cudaGetDeviceProperties(cudaDeviceProp* properties, int device) {
   properties->uuid.bytes[15] = static_cast<char>(device);
   properties->totalGlobalMem = state().gpu_memory;
   properties->multiProcessorCount = kMultiprocessors;
+  properties->l2CacheSize = state().l2_cache;
   properties->major = state().capability / 10;
   properties->minor = state().capability % 10;
   properties->warpSize = static_cast<int>(mergewise::simt::kWarpSize);

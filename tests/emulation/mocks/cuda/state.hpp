@@ -76,6 +76,8 @@ struct State {
   bool has_virtual_clock = false;
   std::string gpu_name = "Fake GPU";
   std::size_t gpu_memory = std::size_t{64} << 30U;
+  static constexpr int kL2Cache = 50 << 20;
+  int l2_cache = kL2Cache;
 
   std::function<void(const Call&)> observer;  // of every call; may be empty
   std::map<int, std::size_t> allowed_shared;  // by GPU, from cudaFuncSetAttribute()

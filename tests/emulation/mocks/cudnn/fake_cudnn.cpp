@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <mutex>
+#include <utility>
 #include <vector>
 
 namespace mergewise::fake_cudnn {
@@ -97,6 +99,21 @@ struct Request {
 std::atomic<int>& object_count() {
   static std::atomic<int> count;
   return count;
+}
+
+std::vector<Operands>& recorded_convolutions() {
+  static std::vector<Operands> calls;
+  return calls;
+}
+
+void record(const Request& request) {
+  if (fake_cuda::is_asynchronous()) return;  // A long run would keep millions of records.
+  const auto [x, w, y] = request.order();
+  const std::lock_guard lock(fake_cuda::state().mutex);
+  recorded_convolutions().push_back({.written = static_cast<Operands::Written>(request.role),
+                                     .x = request.tensors[x].data,
+                                     .w = request.tensors[w].data,
+                                     .y = request.tensors[y].data});
 }
 
 template <typename Object>
@@ -233,6 +250,7 @@ int run(const char* name, const Request& request, int algorithm, float alpha, fl
   if (!is_sound(request) || alpha != 1 || beta != 0 || request.workspace_bytes < kNeededWorkspace)
     return kBadParameter;
   if (algorithm != kUsableAlgorithm) return CudnnApi::kNotSupported;
+  record(request);
   const auto work = [request] {
     convolve(request);
     return cudaSuccess;
@@ -252,6 +270,11 @@ int set(Value& to, const Value& value) {
 }  // namespace
 
 int objects() { return object_count(); }
+
+std::vector<Operands> take_convolutions() {
+  const std::lock_guard lock(fake_cuda::state().mutex);
+  return std::exchange(recorded_convolutions(), {});
+}
 
 // NOLINTBEGIN(readability-identifier-naming): NVIDIA's names
 extern "C" {

@@ -2,7 +2,7 @@
 # Compute on GPUs, on a mock runtime and a mock cuBLAS.
 if(TARGET mergewise_kernels_compute_cuda_mocked)
   mergewise_test(unit_kernels_cuda
-    SOURCES convolution_test.cpp gemm_compute_test.cpp gemm_pass_test.cpp timed_compute_test.cpp
+    SOURCES convolution_test.cpp gemm_compute_test.cpp gemm_pass_test.cpp locality_test.cpp timed_compute_test.cpp
     DEPENDS mergewise::kernels_compute_cuda_mocked mergewise::fake_cublas mergewise::fake_cudnn
     LABELS unit)
   # Unlike ENABLE_EXPORTS, this changes no flag of the compiler, so the precompiled header stays valid.

@@ -61,7 +61,8 @@ void expect_the_hosts_results(const std::vector<LayerWork>& layers, std::int64_t
   Gpu gpu(GemmPrecision::kFp32);
   for (const LayerWork& layer : layers) {
     SCOPED_TRACE(layer.layer);
-    const GemmPlan plan = make_gpu_plan({layer}, false, DType::kFloat32, min_rows);
+    const GemmPlan plan =
+        make_gpu_plan({layer}, false, DType::kFloat32, kAssumedGpuCache, min_rows);
     for (const GemmPass& pass : {plan.forward[0], plan.backward[0]}) {
       EXPECT_EQ(gpu.run<float>(plan, pass), on_host(plan, pass));
     }
@@ -131,10 +132,10 @@ TEST(CudaGemmPass, RoundsResultsToFp16) {
 }
 
 TEST(CudaGemmPass, SweepsHalfTheBytesInBf16) {
-  const GemmPlan plan = make_gpu_plan({relu(768, 96)}, false);
+  const GemmPlan plan = make_gpu_plan({relu(768, 96)}, false, DType::kBfloat16);
   const std::vector<float> swept = Gpu(GemmPrecision::kBf16).run<float>(plan, plan.forward[0]);
-  EXPECT_NE(swept[47], 0);
-  EXPECT_EQ(swept[48], 0);
+  const auto is_written = [](float value) { return value != 0; };
+  EXPECT_EQ(std::ranges::count_if(swept, is_written), 48);
 }
 
 TEST(CudaGemmPass, TellsCublasThePrecision) {

@@ -47,12 +47,21 @@ TEST(OverlapCosts, TheSlowdownStaysWithinItsLimits) {
   EXPECT_EQ(fit_overlap_costs(one_tensor, one_tensor).bucket_overhead_ns, 0);
 }
 
-TEST(OverlapCosts, QueueingIgnoresOneDisturbedRoundAndIsNeverNegative) {
+TEST(OverlapCosts, QueueingIgnoresOneDisturbedRoundAndMayBeNegative) {
   std::vector<OverlapSample> rounds{
       {.queueing_ns = 3e5}, {.queueing_ns = 9e6}, {.queueing_ns = 2e5}};
   EXPECT_EQ(fit_overlap_costs(rounds, rounds).queueing_ns, 3e5);
   rounds = {{.queueing_ns = -1e4}};
-  EXPECT_EQ(fit_overlap_costs(rounds, rounds).queueing_ns, 0);
+  EXPECT_EQ(fit_overlap_costs(rounds, rounds).queueing_ns, -1e4);
+}
+
+TEST(OverlapCosts, AJobsCollectivesAreNoFasterThanOnAnIdleGpu) {
+  Profile profile;
+  profile.tensors.emplace_back().bytes = 4;
+  profile.all_reduce.emplace().back_to_back = LinearCost{30e3, 0};
+  profile.all_reduce->beside_compute = LinearCost{100e3, 0};
+  EXPECT_EQ(job_queueing({.queueing_ns = -60e3}, profile), -60e3);
+  EXPECT_EQ(job_queueing({.queueing_ns = -90e3}, profile), -70e3);
 }
 
 }  // namespace

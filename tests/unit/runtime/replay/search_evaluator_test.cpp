@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/timing/search_evaluator.hpp"
 
+#include "bench/runtime/replay/exchange.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"
 
 #include <gmock/gmock.h>
@@ -24,6 +25,7 @@ struct Track {
                                    Buffers::kSlice, Replayer::BucketHook());
     communicator.gradients = as_floats(replayer->send_buffer());
     settings.schedule.block = 2;
+    settings.rounds = 2;  // Further rounds would depend on the times.
   }
   PairedEvaluator make() {
     return {*control, replayer.get(), plan_from_ends("test", {3}),
@@ -45,9 +47,9 @@ TEST(PairedEvaluator, ReplaysEveryProbeBesideTheIncumbentAndRecordsIt) {
   const std::size_t before = track.log.entries().size();
   EXPECT_TRUE(std::isfinite(evaluator.time(plan_from_ends("test", {1, 3}))));
   const auto entries = track.log.entries();
-  // Of the groups' 2 elements: verified, two of warm-up, then four rounds of two iterations; those
+  // Of the groups' 2 elements: verified, two of warm-up, then two rounds of two iterations; those
   // of the incumbent's 4 elements in turn.
-  EXPECT_EQ(entries.size() - before, 2 * (1 + 2 + 4 * 2) + 4 * 2U);
+  EXPECT_EQ(entries.size() - before, 2 * (1 + 2 + 2 * 2) + 2 * 2U);
   ASSERT_EQ(evaluator.probes().size(), 1U);
   EXPECT_EQ(evaluator.probes()[0].ends, (std::vector<std::size_t>{1, 3}));
   EXPECT_FALSE(evaluator.out_of_budget());
@@ -65,11 +67,7 @@ TEST(PairedEvaluator, BlocksTakeTurnsAndWhoeverBeginsARoundEndedTheOneBefore) {
   for (std::size_t i = before + 3 * 2; i < entries.size(); ++i) {
     rounds += entries[i] == "r4" ? 'i' : 'p';
   }
-  EXPECT_EQ(rounds,
-            "iipppppppp"
-            "iiii"
-            "pppppppp"
-            "ii");
+  EXPECT_EQ(rounds, "iippppppppii");
 }
 
 TEST(PairedEvaluator, TheIncumbentsOwnPlanIsNotMeasuredAgain) {
@@ -170,6 +168,77 @@ TEST(PairedEvaluator, ABudgetThatEndsInAProbeEndsIt) {
   track.communicator.before_reduce = [&] { left = -1; };
   EXPECT_TRUE(std::isinf(evaluator.time(plan_from_ends("test", {1, 3}))));
   EXPECT_EQ(track.log.entries().size(), before + 2) << "verified only";
+  EXPECT_TRUE(evaluator.out_of_budget());
+}
+
+// A single rank whose steps take the times that the test says, by their number of buckets.
+class ScriptedSteps : public Budgeted {
+ public:
+  explicit ScriptedSteps(const Log& log) : Budgeted(kLeft), log_(log) {}
+  std::vector<std::string> all_gather(std::string_view mine) override {
+    std::string all = Budgeted::all_gather(mine).front();
+    const bool is_block = all.size() == (2 + kBlock) * sizeof(double);
+    if (!is_block) return {all};
+    const bool is_one_bucket = log_.entries().back() == "r4";
+    const Nanoseconds time = is_one_bucket ? kOneBucket : two_buckets();
+    return {all.substr(0, 2 * sizeof(double)) + to_bytes(std::vector<double>(kBlock, time))};
+  }
+
+  static constexpr std::size_t kBlock = 3;
+  static constexpr Nanoseconds kOneBucket = 1e6;
+  std::function<Nanoseconds()> two_buckets = [] { return kOneBucket; };
+
+ private:
+  static constexpr Nanoseconds kLeft = 1e15;
+  const Log& log_;
+};
+
+struct ScriptedTrack : Track {
+  ScriptedTrack() {
+    auto scripted = std::make_unique<ScriptedSteps>(log);
+    steps = scripted.get();
+    control = std::move(scripted);
+    settings.schedule.block = ScriptedSteps::kBlock;
+    settings.rounds = EvaluatorSettings().rounds;
+  }
+  ScriptedSteps* steps;
+};
+
+TEST(PairedEvaluator, OnlyACandidateWithinTheNoiseGetsAllRounds) {
+  const auto rounds_of = [](std::vector<double> relative) {
+    ScriptedTrack track;
+    std::size_t rounds = 0;
+    track.steps->two_buckets = [&] { return ScriptedSteps::kOneBucket * relative.at(rounds++); };
+    static_cast<void>(track.make().time(plan_from_ends("test", {1, 3})));
+    return rounds;
+  };
+  EXPECT_EQ(rounds_of({0.8, 0.8, 0.8, 0.8}), 2U);
+  EXPECT_EQ(rounds_of({1.2, 1.2, 1.2, 1.2}), 2U);
+  EXPECT_EQ(rounds_of({1, 1, 1, 1}), 4U);
+  EXPECT_EQ(rounds_of({3, 0.8, 0.8, 0.8}), 4U) << "a pause spoiled the first round";
+}
+
+TEST(PairedEvaluator, EachCandidateIsReportedAgainstTheReference) {
+  ScriptedTrack track;
+  std::vector<double> reported;
+  track.settings.observe = [&](double relative) { reported.push_back(relative); };
+  track.steps->two_buckets = [] { return 0.75 * ScriptedSteps::kOneBucket; };
+  PairedEvaluator evaluator = track.make();
+  static_cast<void>(evaluator.time(plan_from_ends("test", {3})));
+  static_cast<void>(evaluator.time(plan_from_ends("test", {1, 3})));
+  static_cast<void>(evaluator.time(plan_from_ends("test", {2, 3})));
+  EXPECT_THAT(reported, testing::ElementsAre(0.75, 0.75));
+}
+
+TEST(PairedEvaluator, WithoutABudgetTheLimitEndsALongSearch) {
+  ScriptedTrack track;
+  track.settings.limit_ns = 0;
+  track.settings.sure_candidates = 1;
+  PairedEvaluator evaluator = track.make();
+  static_cast<void>(evaluator.time(plan_from_ends("test", {3})));
+  EXPECT_TRUE(std::isfinite(evaluator.time(plan_from_ends("test", {1, 3}))));
+  EXPECT_FALSE(evaluator.out_of_budget());
+  EXPECT_TRUE(std::isinf(evaluator.time(plan_from_ends("test", {2, 3}))));
   EXPECT_TRUE(evaluator.out_of_budget());
 }
 

@@ -95,6 +95,7 @@ struct cudaDeviceProp {
   int major;
   int minor;
   int warpSize;
+  int l2CacheSize;
 };
 
 extern "C" {

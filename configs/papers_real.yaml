@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+# MG-WFBP, OMGS-SGD and MergeComp on ResNet, Inception, DenseNet and BERT, with real work. Only the link is slowed.
+#   mergewise run papers_real                  two local ranks with real GEMMs, our top-k and Gloo
+#   mergewise run papers_real --device cuda    one GPU, all GPUs or many hosts, with cuBLAS, cuDNN, our top-k and NCCL
+name: papers_real
+description: Compares MG-WFBP, OMGS-SGD and MergeComp with real layers and real top-k, on a slowed link.
+
+# At a ratio of 1, sending takes as long as the backward pass, and the buckets matter most. With 128 tokens, BERT's
+# backward pass on a CPU is long enough that its all-reduce mostly waits for the slowed link, and does not compute.
+workloads:
+  - {model: resnet50, comm_ratio: 1}
+  - {model: inception_v3, comm_ratio: 1}
+  - {model: densenet121, comm_ratio: 1}
+  - {model: bert_base, sequence_length: 128, comm_ratio: 1}
+# Top-k gets a slower link, on which its own messages give that ratio. So compare strategies only within a compressor.
+ratio_of: compressed
+min_backward: 100ms
+min_latency: 500us
+
+compressors: [none, {topk: {density: 0.01}}]
+strategies: [ddp, wfbp, single, mg_wfbp, omgs, mergecomp]
+strategies_by_compressor:
+  none: [ddp, wfbp, single, mg_wfbp]
+  topk: [ddp, wfbp, single, omgs, mergecomp]
+search: replay    # MergeComp times its candidate plans, as its paper does.
+
+compute: {mode: gemm}
+compute_on_gpus: {mode: gemm, precision: mixed, priority: own, accelerator: h100}
+
+# A single GPU has no peer, so it emulates one.
+ranks: all
+link: {a_us: 500, gbps: 4, only_on_one_gpu: true, follows_batch: true}
+
+iterations: {block: 1, max: 10}

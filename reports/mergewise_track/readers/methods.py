@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Knows what each `method` of a result changed, so that a new release of Mergewise is not taken for a regression.
+
+Each function returns the latest method, up to the result's own, that changed one aspect of a case.
+"""
+
+from enum import IntEnum
+
+from mergewise_report.result_types import Case, Result
+
+from mergewise_track.readers.config import Config
+from mergewise_track.readers.mergewise_details import Profile
+
+
+class Method(IntEnum):
+    """The values of a result's `method`. Each is named for one of its changes."""
+
+    FIRST = 1
+    FITTED_LINES = 2
+    FASTER_KERNELS = 3
+    CLUSTER_MODEL = 4
+    LANGUAGE_LOSS = 5
+    PADDING_IN_PLACE = 6
+    ZERO_WAITS = 7
+    QUEUEING = 8
+    OWN_PRIORITIES = 9
+    OWN_OPERANDS = 10
+
+
+# The batches of the config `cluster`, before and since FASTER_KERNELS.
+CLUSTER_BATCHES = {
+    "resnet50": (32, 256),
+    "inception_v3": (32, 448),
+    "densenet121": (32, 384),
+    "bert_base": (16, 288),
+    "gpt2": (4, 56),
+}
+_PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
+# From this rate on, OWN_PRIORITIES left a single GPU's emulated link as it was.
+_FAST_NETWORK_GBPS = 100
+
+
+def _latest(method: int, changes: dict[Method, object]) -> int:
+    """Returns the latest change up to `method` whose condition is true."""
+    return int(max((change for change, holds in changes.items() if holds and change <= method), default=Method.FIRST))
+
+
+def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = False) -> int:
+    """The aspect is how the case gets its plan."""
+    fits_a_line = case.strategy in ("mg_wfbp", "omgs") and has_table and case.options.get("costs") != "table"
+    times_candidates = case.strategy == "mergecomp" and bool(case.probes)
+    searches_the_model = case.strategy == "mergecomp" and not case.probes
+    plans_beside_compute = case.strategy in _PLANNED_BY_COSTS and beside_compute
+    changes: dict[Method, object] = {
+        Method.FITTED_LINES: fits_a_line or times_candidates or plans_beside_compute,
+        Method.ZERO_WAITS: case.strategy == "deepspeed" or searches_the_model,
+        Method.QUEUEING: fits_a_line,
+        Method.OWN_OPERANDS: times_candidates,  # It also shortened the timing of each candidate.
+    }
+    return _latest(method, changes)
+
+
+def planner_beside_real_layers(case: Case, method: int) -> int:
+    """The aspect is the calibrated costs that a plan on a GPU follows.
+
+    QUEUEING added the time that a collective waits behind the layers, and OWN_PRIORITIES counts it only while one runs.
+    """
+    follows_costs = case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority")
+    follows_queueing = follows_costs or case.strategy == "deferred_gather" or "tuned" in case.options.values()
+    changes: dict[Method, object] = {
+        Method.LANGUAGE_LOSS: follows_costs,
+        Method.QUEUEING: follows_queueing,
+        Method.OWN_PRIORITIES: follows_queueing,
+    }
+    return _latest(method, changes)
+
+
+def _holds_two_sms_alone(case: Case, config: Config) -> bool:
+    """Whether one GPU emulates a slow link for this case, and nobody chose the number of thread blocks."""
+    swept = dict(setting.split("=", 1) for setting in case.sweep.split() if "=" in setting)
+    has_given_blocks = str(swept.get("max_ctas", config.nccl.get("max_ctas", 0))) != "0"
+    if case.ranks != 1 or not case.link or has_given_blocks:
+        return False
+    return any(gbps and gbps < _FAST_NETWORK_GBPS for gbps in (case.link.gbps, config.link.get("gbps")))
+
+
+def work_of(case: Case, result: Result, config: Config, profile: Profile | None) -> int:
+    """The aspect is the work that a step executes."""
+    on_gpus = bool(result.environment.get("gpu"))
+    has_new_kernels = config.has_real_gemms or case.compressor != "none"
+    sends_halves = case.plan is not None and "reduce_scatter" in case.plan.collectives
+    pads = config.nccl.get("uneven_shards", "in_place") == "in_place" and not case.link
+    slows_a_real_link = case.workload.slowed_link is not None and not case.link
+    has_raised_priority = config.compute.get("priority") == "own" and case.strategy in ("fsdp", "horovod")
+    changes: dict[Method, object] = {
+        # It brought a faster kernel for norms and activations, and aligned the compressed messages.
+        Method.FASTER_KERNELS: on_gpus and has_new_kernels,
+        Method.LANGUAGE_LOSS: config.has_real_gemms and profile and profile.is_language_model(),
+        # It changed how NCCL sends the halves of an uneven bucket, unless the config says how.
+        Method.PADDING_IN_PLACE: on_gpus and pads and sends_halves,
+        # These two changed the thread blocks of the waits that slow a real link.
+        Method.ZERO_WAITS: on_gpus and slows_a_real_link,
+        Method.QUEUEING: on_gpus and slows_a_real_link,
+        # It changed the thread blocks of a slow emulated link, and the stream of FSDP2 and Horovod.
+        Method.OWN_PRIORITIES: on_gpus and (_holds_two_sms_alone(case, config) or has_raised_priority),
+        # Since then, the weights and the saved activations of real layers come from memory, and not from the cache.
+        Method.OWN_OPERANDS: config.has_real_gemms,
+    }
+    return _latest(result.method, changes)
+
+
+def calibration_load_of(method: int, on_gpus: bool) -> int:
+    """The aspect is the layers beside which collectives are calibrated. LANGUAGE_LOSS shortened those of a GPU."""
+    return _latest(method, {Method.LANGUAGE_LOSS: on_gpus, Method.OWN_OPERANDS: True})
+
+
+def predictor_of(case: Case, result: Result, config: Config) -> int:
+    """The aspect is the prediction of a measured step.
+
+    OWN_PRIORITIES shortened each collective that starts while no layer of a GPU runs.
+    """
+    # DDP's default has too few of them for that to reach a threshold.
+    is_default_ddp = case.strategy == "ddp" and not case.named_options
+    has_queueing = result.environment.get("gpu") and config.has_real_gemms
+    return _latest(result.method, {Method.OWN_PRIORITIES: has_queueing and not is_default_ddp})
+
+
+def model_of(case: Case, result: Result) -> int:
+    """The aspect is how the case's times are modeled."""
+    gathers_16_bits = case.strategy == "megatron" and case.gathered_dtype in ("bf16", "fp16")
+    is_bert_on_v100 = case.accelerator == "v100" and case.workload.name.startswith("bert")
+    changes: dict[Method, object] = {
+        Method.CLUSTER_MODEL: case.cluster,
+        # Since then, Megatron's ranks update only their shards.
+        Method.ZERO_WAITS: case.options.get("distributed_optimizer") == "true",
+        # It corrected BERT's throughputs on the V100, and prices a half of an all-reduce by the other measured half.
+        Method.QUEUEING: result.simulated and (is_bert_on_v100 or "costs_scaled" in case.flags),
+        # Since then, 16-bit gathers slow compute by their own bytes, and a ranking keeps the safer of two plans.
+        Method.OWN_PRIORITIES: result.simulated and case.cluster and (gathers_16_bits or result.verdict.clusters),
+    }
+    return _latest(result.method, changes)
+
+
+def earlier_batch(case: Case, result: Result, config: Config) -> int:
+    """Returns the batch that this case of the config `cluster` had before FASTER_KERNELS, or 0."""
+    if result.method < Method.FASTER_KERNELS or config.name != "cluster":
+        return 0
+    # Each of these models has a batch of its own, so the batch tells which one a case has.
+    return next((old for old, new in CLUSTER_BATCHES.values() if new == case.workload.batch), 0)
