@@ -19,6 +19,6 @@ if [ -e build/release/lib/mergewise_gpu.so ] || [ -e build/release/lib/libmergew
 fi
 MERGEWISE_ONE_GPU_TARGET=ON ci/build.sh release "${targets[@]}"
 await python
-MERGEWISE_REPORT=on build/release/bin/mergewise run configs/demo.yaml --out "$PWD/$out"
+MERGEWISE_REPORT=on build/release/bin/mergewise run demo --out "$PWD/$out"
 # `mergewise` succeeds even if the report fails, but the report is the point of the demo.
 test -s "$out/report.html"

@@ -21,6 +21,7 @@
 #include "bench/tools/advice/simulated/simulation_text.hpp"
 #include "bench/tools/plan_export/framework_rules.hpp"
 #include "bench/verdict/case_rows.hpp"
+#include "bench/verdict/step_matrix.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -94,9 +95,12 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
   return config;
 }
 
-// Returns whether the tables of all strategies are printed. A cluster's ranking sums them up.
-bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& config) {
-  if (arguments.all || config.ranks_clusters) return arguments.all;
+// Returns whether the tables of all strategies are printed. A cluster's ranking sums them up, and
+// so does a table of strategies by models.
+bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& config,
+                   const Result& result) {
+  if (arguments.all) return true;
+  if (config.ranks_clusters || has_step_matrix(result.cases, result.verdict)) return false;
   return !arguments.own.commands.empty() || !arguments.config.empty() ||
          !arguments.flags.strategies.empty() || !arguments.ratios.empty() ||
          !arguments.caps.empty() || varies_strategies(config.strategies);
@@ -139,7 +143,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
       paths.long_form = report_argument(directory.file("result"));
       paths.files += "Result: " + directory.file("result").string() + " (simulated)\n";
     }
-    fmt::print("{}", simulation_text(result, prints_tables(arguments, config), paths));
+    fmt::print("{}", simulation_text(result, prints_tables(arguments, config, result), paths));
   }
   if (!failure.empty()) throw BackendError(failure);
   if (all_jobs_skipped(result.cases)) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 namespace mergewise {
@@ -25,6 +26,7 @@ constexpr const char* kWarmUps =
     "w warmup warm_up warmups warmup_iters warmup_steps warmup_runs "
     "num_warmup warmup_iterations warmup_time";
 
+constexpr const char* kDensities = "density topk top_k sparsity compress_ratio compression_ratio";
 constexpr OtherName kOtherNames[] = {
     {.typed = kWarmUps, .flag = "budget", .key = "iterations", .advice = kAutomaticWarmUp},
     {.typed = kWarmUps, .key = "block", .advice = kAutomaticWarmUp},
@@ -93,7 +95,40 @@ constexpr OtherName kOtherNames[] = {
      .flag = "accumulation",
      .key = "accumulation"},
     {.typed = "filter strategies", .flag = "strategy"},
-    {.typed = "compression", .flag = "compressor", .key = "compressors"},
+    {.typed = "compression compress comm_hook ddp_comm_hook",
+     .flag = "compressor",
+     .key = "compressors"},
+    {.typed = "fp16_allreduce fp16_compress fp16_compression", .flag = "compressor fp16"},
+    {.typed = "bf16_allreduce bf16_compress bf16_compression", .flag = "compressor bf16"},
+    {.typed = kDensities,
+     .flag = "compressor",
+     .advice = "the density is an option of the compressor, as in --compressor topk,density=0.01"},
+    {.typed = kDensities,
+     .key = "compressors",
+     .advice = "the density is an option of the compressor, as in `compressors: [{topk: {density: "
+               "0.01}}]`"},
+    {.typed = "no_overlap", .flag = "strategy single"},
+    {.typed = "baseline",
+     .flag = "strategy",
+     .advice = "the baseline is always the strategy ddp with its default buckets"},
+    {.typed = "gradient_as_bucket_view",
+     .flag = "samples",
+     .key = "buffers",
+     .advice = "the replay sends its gradients in place, unless the config has `buffers: copy`"},
+    {.typed = "html",
+     .flag = "no-report",
+     .advice = "report.html is always written, into the directory of --out"},
+    {.typed = "link",
+     .flag = "network-gbps",
+     .advice = "describe the network with --network-gbps and --network-latency-us"},
+    {.typed = "gpu accelerator",
+     .key = "compute",
+     .advice = "name the GPU whose layer times stand in as in `compute: {accelerator: v100}`, or "
+               "measure yours with `device: cuda`"},
+    {.typed = "bucket_cap_mb",
+     .key = "strategies",
+     .advice = "give DDP its caps as in `strategies: [{ddp: {cap_bytes: [1MiB, 25MiB]}}]`, or with "
+               "--bucket-cap-mb"},
     {.typed = "list", .flag = "dry-run"},
     {.typed = "config", .flag = "comm-ratio", .advice = "give the config without a flag"},
     {.typed = "export_json output_dir out_dir outdir", .flag = "out"},
@@ -119,18 +154,20 @@ constexpr OtherName kOtherNames[] = {
     {.typed = "benchmark_min_time", .flag = "budget"},
     {.typed = "benchmark_list_tests", .flag = "dry-run"}};
 
-bool lists(const OtherName& entry, const std::string& id) {
-  return fmt::format(" {} ", entry.typed).find(" " + id + " ") != std::string::npos;
+bool lists(std::string_view ids, const std::string& id) {
+  return fmt::format(" {} ", ids).find(" " + id + " ") != std::string::npos;
 }
 
 bool is_other_name(const std::string& id) {
-  return std::ranges::any_of(kOtherNames, [&](const OtherName& entry) { return lists(entry, id); });
+  return std::ranges::any_of(kOtherNames,
+                             [&](const OtherName& entry) { return lists(entry.typed, id); });
 }
 
 template <typename Applies>
 const OtherName* entry_for(const std::string& id, const Applies& applies) {
-  const auto* found = std::ranges::find_if(
-      kOtherNames, [&](const OtherName& entry) { return lists(entry, id) && applies(entry); });
+  const auto* found = std::ranges::find_if(kOtherNames, [&](const OtherName& entry) {
+    return lists(entry.typed, id) && applies(entry);
+  });
   return found == std::end(kOtherNames) ? nullptr : found;
 }
 
@@ -168,6 +205,38 @@ bool is_typo_of(std::string_view typed, std::string_view name) {
   return is_swap || std::max(typed.size(), name.size()) <= most_wrong;
 }
 
+bool names_size_of_buckets(const std::string& id) {
+  const auto has = [&](const char* word) { return id.find(word) != std::string::npos; };
+  return has("bucket") && (id.size() <= std::strlen("buckets") || has("size") || has("cap") ||
+                           has("mb") || has("bytes"));
+}
+
+// Returns the name that was mistyped, or "".
+std::string mistyped(const std::string& id, std::vector<std::string> names) {
+  std::erase_if(names, [&](const std::string& name) { return !is_typo_of(id, as_id(name)); });
+  if (names.empty()) return "";
+  const std::string best = nearest(id, names);
+  return best.empty() ? names.front() : best;
+}
+
+struct OtherCommand {
+  std::string_view typed;  // ids between spaces
+  std::string_view words;
+};
+
+constexpr OtherCommand kOtherCommands[] = {
+    {.typed = "tune autotune optimize advise", .words = "recommend"},
+    {.typed = "plot show view html", .words = "report"},
+    {.typed = "allreduce all_reduce all_reduce_perf", .words = "calibrate"},
+    {.typed = "predict estimate", .words = "simulate"},
+    {.typed = "profile trace analyze", .words = "diagnose"},
+    {.typed = "diff", .words = "compare"},
+    {.typed = "sweep", .words = "run"},
+    {.typed = "models", .words = "list models"},
+    {.typed = "strategies", .words = "list strategies"},
+    {.typed = "compressors", .words = "list compressors"},
+    {.typed = "configs init", .words = "list configs"}};
+
 std::string did_you_mean(std::string_view dashes, std::string_view name) {
   return fmt::format(", did you mean '{}{}'?", dashes, name);
 }
@@ -182,7 +251,7 @@ std::string flag_hint(std::string_view typed, std::span<const CommandFlag> flags
   if (const std::string spelled = spelled_as(typed, unused); spelled != typed)
     return did_you_mean("--", spelled);
   std::string id = as_id(typed);
-  if (!is_other_name(id) && id.find("bucket") != std::string::npos) id = "bucket_cap_mb";
+  if (!is_other_name(id) && names_size_of_buckets(id)) id = "bucket_cap_mb";
   const OtherName* entry =
       entry_for(id, [&](const OtherName& one) { return applies_to_command(one, flags); });
   if (id.starts_with("benchmark_")) {
@@ -194,11 +263,19 @@ std::string flag_hint(std::string_view typed, std::span<const CommandFlag> flags
                                  : ": " + std::string(entry->advice);
   // Another tool's flag is no typo, so a flag that only looks like it would mislead.
   if (is_other_name(id)) return "";
-  std::vector<std::string> similar = std::move(unused);
-  std::erase_if(similar, [&](const std::string& flag) { return !is_typo_of(id, as_id(flag)); });
-  if (similar.empty()) return "";
-  const std::string best = nearest(id, similar);
-  return did_you_mean("--", best.empty() ? similar.front() : best);
+  const std::string meant = mistyped(id, std::move(unused));
+  return meant.empty() ? "" : did_you_mean("--", meant);
+}
+
+std::string command_hint(std::string_view typed, std::span<const std::string> commands) {
+  const std::string id = as_id(typed);
+  for (const OtherCommand& entry : kOtherCommands) {
+    const std::string_view command = entry.words.substr(0, entry.words.find(' '));
+    if (lists(entry.typed, id) && std::ranges::count(commands, command) > 0)
+      return did_you_mean("", entry.words);
+  }
+  const std::string meant = mistyped(id, {commands.begin(), commands.end()});
+  return meant.empty() ? "" : did_you_mean("", meant);
 }
 
 std::string key_hint(std::string_view typed, std::span<const std::string> keys) {

@@ -72,8 +72,26 @@ void check_compressor(const ChoiceConfig& compressor) {
   (void)compressor_spec(compressor.id, compressor.options);
 }
 
+namespace {
+
+// People write topk:0.01, topk=0.01 or topk(0.01).
+void reject_other_separator(const std::string& word) {
+  const std::size_t end = word.find_first_of(":=(@ ");
+  if (end == std::string::npos) return;
+  const std::string id = spelled_as(word.substr(0, end), compressor_ids());
+  if (std::ranges::count(compressor_ids(), id) == 0) return;
+  const auto& options = compressor_options(id);
+  const bool has_density = std::ranges::count(options, "density", &OptionSpec::name) > 0;
+  throw InputError(
+      fmt::format("compressor '{}': expected a comma before each option, as in --compressor {},{}",
+                  excerpt(word), id, has_density ? "density=0.01" : "NAME=VALUE"));
+}
+
+}  // namespace
+
 ChoiceConfig parse_compressor(const std::string& text) {
   std::size_t end = std::min(text.find(','), text.size());
+  reject_other_separator(text.substr(0, end));
   ChoiceConfig compressor{spelled_as(text.substr(0, end), compressor_ids()), {}};
   (void)compressor_options(compressor.id);  // Reports an unknown id before any bad option.
   while (end < text.size()) {

@@ -18,8 +18,8 @@ std::string ratio_text(double value) {
 std::string workload_label(const CaseRecord& record) {
   std::string label = record.workload + ", batch " + std::to_string(record.batch) +
                       requested_ratio_text(record.ratio_fit);
-  if (record.ratio_fit && record.ratio_fit->of_compressed())
-    label += " of " + record.ratio_fit->compressor;
+  const std::string compressor = counted_compressor(record.ratio_fit);
+  if (!compressor.empty() && compressor != "none") label += " of " + compressor;
   if (record.grad_dtype == DType::kFloat32) return label;
   return label + ", " + name_of(record.grad_dtype) + " gradients";
 }
@@ -121,15 +121,21 @@ std::string buckets_text(const CaseRow& row) {
   return least == most ? std::to_string(least) : fmt::format("{} to {}", least, most);
 }
 
+bool is_notably_slowed(std::optional<double> hidden, std::optional<double> compute_slowdown) {
+  constexpr double kLeastPrintedShare = 0.005;
+  constexpr double kNotableSlowdown = 0.02;
+  return hidden >= kLeastPrintedShare && compute_slowdown > kNotableSlowdown;
+}
+
 std::string hidden_text(const CaseRow& row) {
   return hidden_text(row.hidden, row.compute_slowdown);
 }
 
 std::string hidden_text(std::optional<double> hidden, std::optional<double> compute_slowdown) {
   if (!hidden) return "-";
-  const double slowdown = compute_slowdown.value_or(0);
-  return percent_text(*hidden, 0) +
-         (slowdown > kNotableSlowdown ? " (compute " + change_text(slowdown) + ")" : "");
+  if (!is_notably_slowed(hidden, compute_slowdown)) return percent_text(*hidden, 0);
+  return fmt::format("{} (compute {})", percent_text(*hidden, 0),
+                     change_text(compute_slowdown.value_or(0)));
 }
 
 std::string status_remark(const CaseRow& row) {
@@ -141,6 +147,9 @@ std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& r
   std::vector<std::string> remarks;
   if (row.needs > PlanNeeds::kDdp)
     remarks.push_back(needs_remark(row.needs.value_or(PlanNeeds::kDdp), record, row));
+  Options fixed_options = row.beyond_label;
+  for (const auto& [name, values] : row.tuned) fixed_options.erase(name);
+  if (!fixed_options.values().empty()) remarks.push_back("with " + options_text(fixed_options));
   if (!row.tuned.empty()) remarks.push_back("tuned " + tuned_text(row));
   return remarks;
 }
@@ -221,17 +230,29 @@ std::string bound_line(std::optional<Nanoseconds> bound_ns, const std::string& c
                      *bound_ns < 1e7 ? human_time(*bound_ns) : fixed(*bound_ns / 1e6, 1) + " ms");
 }
 
-std::string bound_lines(std::span<const CaseRecord> job) {
-  std::set<std::string> shown;
+std::string bound_lines(std::span<const CaseRecord> cases, std::span<const JobRanking> rankings) {
   std::string text;
-  for (const CaseRecord& record : job) {
-    const bool matters =
-        shown.empty() || record.compressor == "none" || record.needs != PlanNeeds::kDdp;
-    if (is_bounded(record) && (record.ranks > 1 || record.link) && matters &&
-        shown.insert(record.compressor).second)
-      text += bound_line(record.bound_ns, record.compressor);
+  for (const JobRanking& ranking : rankings) {
+    const CaseRecord& first = cases[ranking.cases.front()];
+    const bool goes_beyond_ddp = std::ranges::any_of(ranking.cases, [&](std::size_t index) {
+      return is_bounded(cases[index]) && cases[index].needs != PlanNeeds::kDdp;
+    });
+    const bool matters = text.empty() || ranking.compressor == "none" || goes_beyond_ddp;
+    if (matters && (first.ranks > 1 || first.link))
+      text += bound_line(ranking.bound_ns, ranking.compressor);
   }
   return text;
+}
+
+std::string densities_text(std::span<const CaseRecord> cases, std::span<const CaseRow> rows) {
+  std::vector<std::string> sentences;
+  for (std::size_t i = 0; i < cases.size(); ++i) {
+    if (!rows[i].default_density) continue;
+    std::string sentence =
+        fmt::format("`{}` means density={}.", cases[i].compressor, *rows[i].default_density);
+    if (std::ranges::count(sentences, sentence) == 0) sentences.push_back(std::move(sentence));
+  }
+  return join(sentences, " ");
 }
 
 }  // namespace mergewise

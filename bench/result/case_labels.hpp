@@ -55,8 +55,10 @@ namespace mergewise {
 /// Both return the cell of a table, which is "-" if the value is unknown.
 [[nodiscard]] std::string buckets_text(const CaseRow& row);
 [[nodiscard]] std::string hidden_text(const CaseRow& row);
-/// Slower compute hides more, so a larger slowdown than this stands beside the share.
-inline constexpr double kNotableSlowdown = 0.02;
+/// Slower compute hides more, so a slowdown of over 2 % is shown wherever such a share is. A share
+/// that is printed as 0 % cannot be too high.
+[[nodiscard]] bool is_notably_slowed(std::optional<double> hidden,
+                                     std::optional<double> compute_slowdown);
 [[nodiscard]] std::string hidden_text(std::optional<double> hidden,
                                       std::optional<double> compute_slowdown);
 /// Returns a ratio or a factor with about three digits.
@@ -65,7 +67,8 @@ inline constexpr double kNotableSlowdown = 0.02;
 /// Returns the status with its reason, or "" if the case is ok.
 [[nodiscard]] std::string status_remark(const CaseRow& row);
 
-/// Returns what a table says about the case's plan: what it needs beyond DDP, and what was tuned.
+/// Returns what a table says about the case's plan: what it needs beyond DDP, the options that its
+/// label lacks, and what was tuned.
 [[nodiscard]] std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& row);
 
 /// Returns whether the case has a plan of the built-in `deferred_gather` that defers something.
@@ -91,8 +94,13 @@ inline constexpr const char* kDeferUpdatesNote =
 /// Returns a line on the step that no schedule with this compressor can beat, or "" without one.
 [[nodiscard]] std::string bound_line(std::optional<Nanoseconds> bound_ns,
                                      const std::string& compressor);
-/// Returns that line for the job's first compressor, for none, and for those with a plan that DDP
-/// cannot follow.
-[[nodiscard]] std::string bound_lines(std::span<const CaseRecord> job);
+/// Returns that line for the first of these rankings of one job, for that without compression, and
+/// for those with a plan that DDP cannot follow.
+[[nodiscard]] std::string bound_lines(std::span<const CaseRecord> cases,
+                                      std::span<const JobRanking> rankings);
+
+/// Returns a sentence on each density that a compressor's label does not show, or "".
+[[nodiscard]] std::string densities_text(std::span<const CaseRecord> cases,
+                                         std::span<const CaseRow> rows);
 
 }  // namespace mergewise

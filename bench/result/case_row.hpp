@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/core/options.hpp"
+#include "bench/core/units.hpp"
 #include "bench/plan/merge_plan.hpp"
 
 #include <cstddef>
@@ -39,9 +40,16 @@ struct CaseRow {
   std::optional<double> time_scale{};
   /// The mean ratio that its job had, if that is over a tenth off the requested one.
   std::optional<double> missed_ratio{};
-  /// The mean share by which its compute was measured to take longer than alone.
+  /// The mean share by which its compute was measured or is predicted to take longer than alone.
   std::optional<double> compute_slowdown{};
   bool half_weights = false;  ///< It sums fp32 gradients, but gathers its weights in 16 bits.
+  /// The options that differ from the strategy's defaults, but that its label does not show.
+  Options beyond_label{};
+  /// The share of the values that its compressor sends, if the compressor's label does not show it.
+  std::optional<double> default_density{};
+  /// The means of its job's step without communication, and of its job's ratio.
+  std::optional<Nanoseconds> compute_alone_ns{};
+  std::optional<double> comm_ratio{};
 };
 
 }  // namespace mergewise

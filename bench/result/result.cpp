@@ -358,7 +358,9 @@ void CaseRecord::set_plan(MergePlan planned) {
 }
 
 DeviceKind device_of(const Result& result) {
-  return device_kind(result.config->is_object() ? result.config->value("device", "cpu") : "cpu");
+  const bool has_gpu =
+      result.environment->is_object() && result.environment->value("gpu", json()).is_object();
+  return has_gpu ? DeviceKind::kCuda : DeviceKind::kCpu;
 }
 
 bool has_real_compute(const Result& result) {

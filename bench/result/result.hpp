@@ -49,6 +49,15 @@ inline constexpr const char* kSearchLimitFlag = "search_limit";
 inline constexpr const char* kZeroWaitsFlag = "zero_waits_left_out";
 /// The flag of a job on CPUs whose collectives mostly compete with the layers for their cores.
 inline constexpr const char* kSendingComputesFlag = "sending_is_compute";
+/// The flag of a case in which no recorded step was as long as the timed ones.
+inline constexpr const char* kUntypicalTimelineFlag = "untypical_timeline";
+/// The flags of a case whose plan rests on stored or given costs that its steps have refuted.
+inline constexpr const char* kOtherLinkCostsFlag = "other_link_costs";
+inline constexpr const char* kOtherCompressorCostsFlag = "other_compressor_costs";
+/// The flag of a row, and never of a case, whose mean step is far longer than its median.
+inline constexpr const char* kStalledStepsFlag = "stalled_steps";
+/// The `cluster` of a simulated case that predicts a run on the config's link.
+inline constexpr const char* kLinkOfARun = "emulated link";
 /// In an NCCL sweep, this labels the cases that use the config's own `nccl` settings.
 inline constexpr const char* kUnswept = "unchanged";
 
@@ -247,7 +256,7 @@ struct CaseRecord {
   std::optional<Nanoseconds> collectives_ns{};
   std::optional<Nanoseconds> slowed_by_ns{};  ///< the part of it that a slowed real link waited
 
-  std::optional<double> comm_ratio{};                  ///< what the job had, by its profile
+  std::optional<double> comm_ratio{};                  ///< what the job had
   std::optional<Nanoseconds> collective_latency_ns{};  ///< by its profile, with any waits
   std::optional<RatioFit> ratio_fit{};                 ///< only if the config asks for a ratio
 

@@ -217,6 +217,8 @@ CaseRecord case_from_json(const json& document) {
   record.workload = workload.at("name");
   record.batch = workload.at("batch");
   if (workload.contains("comm_ratio")) record.comm_ratio = optional_number(workload, "comm_ratio");
+  if (document.contains("collectives_ns"))
+    record.collectives_ns = optional_number(document, "collectives_ns");
   if (document.contains("collective_latency_ns"))
     record.collective_latency_ns = optional_number(document, "collective_latency_ns");
   record.ratio_fit = ratio_fit_from(workload);

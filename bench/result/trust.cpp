@@ -105,7 +105,7 @@ std::string distrusted_times(std::span<const CaseRecord> cases, const StrategyVe
     std::string& name = names.emplace_back();
     if (names.size() > kMaxNamed) continue;
     name = "`" + case_name(cases[i], verdict.rows[i]) + "`";
-    if (verdict.jobs > 1) name += " on " + job_name(cases, verdict, i);
+    if (verdict.has_several_jobs()) name += " on " + job_name(cases, verdict, i);
   }
   if (names.empty() || names.size() == timed_cases(cases).size()) return "these times";
   return (names.size() > 1 ? "the times of " : "the time of ") + join_with_and(names, kMaxNamed);

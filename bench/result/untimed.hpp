@@ -3,6 +3,8 @@
 // must not be reported as performance.
 #pragma once
 
+#include "bench/core/device_kind.hpp"
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -29,9 +31,12 @@ inline constexpr const char* kVirtualClockFlag = "virtual_clock";
 
 /// The flag of a single rank that emulates no peers. Its times are real, but rank no strategy.
 inline constexpr const char* kOneRankFlag = "one_rank";
-inline constexpr const char* kOneRankText =
-    "one rank sends nothing, so there is no verdict on the strategies: start more ranks, or let "
-    "one GPU emulate its peers with `mergewise run one_gpu`";
+[[nodiscard]] inline std::string one_rank_text(DeviceKind device) {
+  return std::string("one rank sends nothing, so there is no verdict on the strategies: ") +
+         (device == DeviceKind::kCuda
+              ? "start more ranks, or let one GPU emulate its peers with `mergewise run one_gpu`"
+              : "start more ranks with --ranks 2, or on a single GPU use `mergewise run one_gpu`");
+}
 
 [[nodiscard]] inline bool sends_nothing(const std::vector<std::string>& flags) {
   return std::find(flags.begin(), flags.end(), kOneRankFlag) != flags.end();

@@ -51,7 +51,11 @@ json case_row_json(const CaseRow& row) {
           {"link_slowed_by", or_null(row.link_slowed_by)},
           {"time_scale", or_null(row.time_scale)},
           {"missed_ratio", or_null(row.missed_ratio)},
-          {"compute_slowdown", or_null(row.compute_slowdown)}};
+          {"compute_slowdown", or_null(row.compute_slowdown)},
+          {"beyond_label", to_json(row.beyond_label)},
+          {"default_density", or_null(row.default_density)},
+          {"compute_alone_ns", or_null(row.compute_alone_ns)},
+          {"comm_ratio", or_null(row.comm_ratio)}};
 }
 
 json ranked_strategy_json(const RankedStrategy& row) {
@@ -200,7 +204,11 @@ const Scores* StrategyVerdict::overall_scores(const std::string& compressor) con
 }
 
 std::optional<StepChange> StrategyVerdict::shown_change(const RankedCase& row) const {
-  return jobs == 1 && row.job_change ? row.job_change : row.change;
+  return !has_several_jobs() && row.job_change ? row.job_change : row.change;
+}
+
+std::optional<std::size_t> StrategyVerdict::shown_baseline(const JobRanking& ranking) const {
+  return has_several_jobs() ? ranking.baseline : ranking.job_baseline;
 }
 
 json to_json(const StrategyVerdict& verdict) {

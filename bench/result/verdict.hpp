@@ -81,7 +81,7 @@ struct JobRanking {
   std::optional<std::size_t> baseline{};  ///< DDP's default with this compressor
   /// DDP's default without compression, or else with the job's first compressor that has one.
   std::optional<std::size_t> job_baseline{};
-  std::optional<Nanoseconds> bound_ns{};  ///< That is iteration_bound().
+  std::optional<Nanoseconds> bound_ns{};  ///< iteration_bound(), unless a measured step beat it
   std::optional<double> bound_change{};   ///< against the prediction for `baseline`
   /// The fastest plan comes first, and cases with one plan stand together. Cases that exceed the
   /// GPU's memory come last.
@@ -150,6 +150,7 @@ struct StrategyVerdict {
   VerdictBasis basis = VerdictBasis::kMeasured;
   std::size_t launches = 1;
   std::size_t jobs = 0;
+  std::size_t skipped_jobs = 0;        ///< those among them that cannot reach their ratio
   std::vector<CaseRow> rows{};         ///< one for each case
   std::vector<JobRanking> rankings{};  ///< in the order of the cases; each case is in one of them
   /// For each compressor, those over all jobs come first, and then those of each requested ratio.
@@ -157,6 +158,8 @@ struct StrategyVerdict {
   std::vector<Headline> headlines{};       ///< That without compression comes first.
   std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
 
+  /// A skipped job has no figures, so a single job beside it is shown like a single job alone.
+  [[nodiscard]] bool has_several_jobs() const { return jobs - skipped_jobs > 1; }
   /// Returns the ranking that has this case.
   [[nodiscard]] const JobRanking& ranking_of(std::size_t index) const;
   /// Returns the scores of this compressor over all jobs, or null.
@@ -164,6 +167,7 @@ struct StrategyVerdict {
   /// Returns the change that an output shows, so that all its percentages have one baseline. That
   /// is the job's baseline in a result of one job, and else that of each compressor.
   [[nodiscard]] std::optional<StepChange> shown_change(const RankedCase& row) const;
+  [[nodiscard]] std::optional<std::size_t> shown_baseline(const JobRanking& ranking) const;
 };
 
 /// Returns the `verdict` of a result file, which docs/reference/formats.md defines.

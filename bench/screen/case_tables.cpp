@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <functional>
 #include <limits>
+#include <ranges>
 
 namespace mergewise {
 namespace {
@@ -52,11 +53,12 @@ std::string margin_text(const CaseStep& step, Nanoseconds scale) {
 
 class JobTableMaker {
  public:
-  JobTableMaker(const StepEvidence& evidence, const StrategyVerdict& verdict)
+  JobTableMaker(const StepEvidence& evidence, const StrategyVerdict& verdict,
+                const JobRanking& first)
       : evidence_(evidence),
         verdict_(verdict),
-        sends_(!sends_nothing(evidence.cases().front().flags)),
-        has_baseline_(verdict.rankings.front().job_baseline.has_value()) {
+        sends_(!sends_nothing(evidence.cases()[first.cases.front()].flags)),
+        has_baseline_(first.job_baseline.has_value()) {
     Nanoseconds slowest = 0;
     for (std::size_t i = 0; i < verdict.rows.size(); ++i) {
       const auto step = step_of(evidence, verdict, i);
@@ -96,8 +98,8 @@ class JobTableMaker {
                                          : change_text(step->median_ns / fastest_ - 1));
     }
     if (!sends_) return made;
-    const auto compute = evidence_.mean_of({index}, std::mem_fn(&CaseRecord::compute_alone_ns));
-    made.cells.push_back(hidden_text(facts.hidden, std::nullopt));
+    const std::optional<Nanoseconds> compute = facts.compute_alone_ns;
+    made.cells.push_back(hidden_cell(verdict_, {&index, 1}));
     made.cells.push_back(compute ? step_in_ms(step->median_ns - *compute, fastest_) : "-");
     const auto hidden = evidence_.mean_of({index}, [](const CaseRecord& record) {
       return record.breakdown ? std::optional(record.breakdown->hidden_ns) : std::nullopt;
@@ -136,7 +138,7 @@ ScreenRow setting_row(const StepEvidence& evidence, const StrategyVerdict& verdi
   row.cells.insert(
       row.cells.end(),
       {step_in_ms(step->median_ns, step->median_ns), margin_text(*step, step->median_ns),
-       hidden_text(facts.hidden, std::nullopt), slowdown ? change_text(*slowdown) : "-"});
+       hidden_cell(verdict, {&index, 1}), slowdown ? change_text(*slowdown) : "-"});
   return row;
 }
 
@@ -144,9 +146,13 @@ ScreenRow setting_row(const StepEvidence& evidence, const StrategyVerdict& verdi
 
 ScreenTable one_job_table(const StepEvidence& evidence, const StrategyVerdict& verdict,
                           SkippedCases skipped) {
-  const JobTableMaker maker(evidence, verdict);
+  auto measured = std::views::filter(verdict.rankings, [&](const JobRanking& ranking) {
+    return !is_of_skipped_job(evidence, ranking);
+  });
+  if (measured.empty()) return {};
+  const JobTableMaker maker(evidence, verdict, measured.front());
   ScreenTable table{.columns = maker.columns()};
-  for (const JobRanking& ranking : verdict.rankings) {
+  for (const JobRanking& ranking : measured) {
     RowGroup group;
     for (const std::size_t index : cases_in_table_order(ranking)) {
       const bool is_left_out =
@@ -164,7 +170,7 @@ std::vector<ScreenTable> nccl_tables(const StepEvidence& evidence, const Strateg
   std::vector<ScreenTable> tables;
   for (const CaseList& sweep : nccl_sweeps(cases, verdict)) {
     std::string name = case_name(cases[sweep[0]], verdict.rows[sweep[0]]);
-    if (verdict.jobs > 1) name += " on " + job_name(cases, verdict, sweep[0]);
+    if (verdict.has_several_jobs()) name += " on " + job_name(cases, verdict, sweep[0]);
     RowGroup group;
     for (const std::size_t index : sweep)
       group.rows.push_back(setting_row(evidence, verdict, index));
@@ -183,8 +189,10 @@ ScreenTable sums_table(std::span<const CaseRecord> cases, const StrategyVerdict&
   ScreenTable table{.columns = {{.heading = "strategy", .kind = ColumnKind::kText},
                                 {.heading = "sums", .kind = ColumnKind::kText}}};
   for (const JobRanking& ranking : verdict.rankings) {
+    if (is_skipped(cases[ranking.cases.front()].ratio_fit)) continue;
     RowGroup& group = table.groups.emplace_back();
-    if (verdict.jobs > 1) group.heading = job_name(cases, verdict, ranking.cases.front()) + ":";
+    if (verdict.has_several_jobs())
+      group.heading = job_name(cases, verdict, ranking.cases.front()) + ":";
     for (const std::size_t index : ranking.cases) {
       const CaseRow& facts = verdict.rows[index];
       group.rows.push_back(

@@ -29,10 +29,10 @@ ScreenTable models_table(const ClusterRanking& ranking, std::span<const CaseReco
     const Timeline& parts = job.predicted;
     const Nanoseconds step = job.predicted_ns.value();
     const Nanoseconds added = step - job.compute_alone_ns.value_or(step - parts.exposed_ns);
-    ScreenRow row{
-        .cells = {job.workload, std::to_string(job.batch),
-                  job.comm_ratio ? ratio_text(*job.comm_ratio) : "-", step_in_ms(step, step),
-                  hidden_text(verdict.rows[index].hidden, std::nullopt), step_in_ms(added, step)}};
+    ScreenRow row{.cells = {job.workload, std::to_string(job.batch),
+                            job.comm_ratio ? ratio_text(*job.comm_ratio) : "-",
+                            step_in_ms(step, step), hidden_cell(verdict, {&index, 1}),
+                            step_in_ms(added, step)}};
     if (slowest > 0) {
       row.bar = {.step = step / slowest,
                  .compute = (step - added) / slowest,
@@ -54,15 +54,12 @@ ScreenRow entry_row(const ClusterRanking& ranking, const ClusterEntry& entry,
   const CaseRecord& first = cases[entry.cases.front()];
   const bool is_baseline = entry.place && entry.cases == ranking.baselines;
   const auto score = [&](double change) { return is_baseline ? "baseline" : change_text(change); };
-  const auto hidden = StepEvidence(cases, true).mean_of(entry.cases, [&](const CaseRecord& record) {
-    return verdict.rows[static_cast<std::size_t>(&record - cases.data())].hidden;
-  });
   const std::string label =
       is_baseline ? case_name(first, verdict.rows[entry.cases.front()]) : entry.label;
   // The hook has the cases of DDP's default, whose overlap is not its own.
   ScreenRow row{.cells = {label, entry.place ? std::to_string(*entry.place) : "-",
                           score(entry.score.with_slowdown), score(entry.score.without_slowdown),
-                          hidden_text(entry.is_hook ? std::nullopt : hidden, std::nullopt)},
+                          entry.is_hook ? "-" : hidden_cell(verdict, entry.cases)},
                 .footnotes = footnotes_of(cases, verdict, entry.cases)};
   if (entry.half_weights && first.strategy == "fsdp") row.footnotes.insert(Footnote::kBatchNorms);
   return row;
@@ -88,12 +85,30 @@ ScreenTable entries_table(const ClusterRanking& ranking, std::span<const CaseRec
 
 // `place` begins each finding.
 void add_entries(ScreenVerdict& made, const ClusterRanking& ranking,
-                 std::span<const CaseRecord> cases, const std::string& place) {
+                 std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                 const std::string& place) {
   made.entries.push_back({.subject = verdict_subject(cases[ranking.first_case].compressor),
-                          .finding = place + lossless_finding(ranking, cases)});
-  const std::string lossy = lossy_finding(ranking, cases);
+                          .finding = place + lossless_finding(ranking, cases, verdict)});
+  const std::string lossy = lossy_finding(ranking, cases, verdict);
   if (!lossy.empty())
     made.entries.push_back({.subject = "16 bits (lossy)", .finding = place + lossy});
+}
+
+// Such a share is mostly due to the slowdown, which is only assumed.
+std::string slower_compute(const StrategyVerdict& verdict) {
+  double largest = 0;
+  for (const ClusterRanking& ranking : verdict.clusters) {
+    for (const std::size_t index : ranking.baselines) {
+      const CaseRow& row = verdict.rows[index];
+      if (is_notably_slowed(row.hidden, row.compute_slowdown))
+        largest = std::max(largest, row.compute_slowdown.value_or(0));
+    }
+  }
+  if (largest == 0) return "";
+  return fmt::format(
+      "With DDP's default, the compute is predicted to take up to {} longer than alone, so it "
+      "hides more.",
+      percent_text(largest));
 }
 
 // Clusters that share their assumptions have them once.
@@ -105,6 +120,7 @@ std::string assumed_lines(const StrategyVerdict& verdict, std::span<const CaseRe
   std::vector<std::string> lines;
   for (const ClusterRanking& ranking : verdict.clusters)
     lines.push_back("On " + cluster_name(cases[ranking.first_case]) + ": " + ranking.assumed);
+  lines.erase(std::unique(lines.begin(), lines.end()), lines.end());
   return join(lines, "\n");
 }
 
@@ -114,22 +130,39 @@ Screen cluster_screen(std::span<const CaseRecord> cases, const StrategyVerdict& 
   const bool has_several = verdict.clusters.size() > 1;
   Screen screen{.verdict = {.baseline = verdict.clusters.front().baseline_name}};
   screen.conditions.device = "Simulated, nothing was run.";
-  if (!has_several) screen.conditions.job = verdict.clusters.front().title + ".";
+  const std::string first_place = cluster_name(cases[verdict.clusters.front().first_case]);
+  const bool has_one_place =
+      std::ranges::all_of(verdict.clusters, [&](const ClusterRanking& ranking) {
+        return cluster_name(cases[ranking.first_case]) == first_place;
+      });
+  std::vector<std::string> job{densities_text(cases, verdict.rows)};
+  if (has_one_place)
+    job.insert(job.begin(), (has_several ? "Predicted ranking on " + first_place
+                                         : verdict.clusters.front().title) +
+                                ".");
+  std::erase(job, "");
+  screen.conditions.job = join(job, " ");
   screen.conditions.assumed = assumed_lines(verdict, cases);
   std::vector<std::string> left_out;
   for (const ClusterRanking& ranking : verdict.clusters) {
     const CaseRecord& first = cases[ranking.first_case];
-    const std::string place = has_several ? "On " + cluster_name(first) + ": " : "";
+    const std::string place = has_one_place ? "" : "On " + cluster_name(first) + ": ";
     if (!ranking.entries.empty()) {
       screen.tables.push_back(models_table(ranking, cases, verdict));
-      if (has_several) screen.tables.back().title = ranking.title + ":";
+      if (has_several) {
+        screen.tables.back().title =
+            (has_one_place ? compressor_phrase(first.compressor) : ranking.title) + ":";
+      }
       screen.tables.push_back(entries_table(ranking, cases, verdict));
     }
     if (ranking.baseline_name != screen.verdict.baseline)
       screen.verdict.baseline = "DDP's default with the same compressor";
-    add_entries(screen.verdict, ranking, cases, place);
-    for (const std::string& note : ranking.notes) left_out.push_back(place + note);
+    add_entries(screen.verdict, ranking, cases, verdict, place);
+    for (const std::string& note : ranking.notes) {
+      if (std::ranges::count(left_out, place + note) == 0) left_out.push_back(place + note);
+    }
   }
+  screen.warnings[Warning::kSlowerCompute] = slower_compute(verdict);
   screen.warnings[Warning::kLeftOutOfScore] = join(left_out, " ");
   return screen;
 }

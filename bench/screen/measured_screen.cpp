@@ -2,65 +2,50 @@
 #include "bench/screen/measured_screen.hpp"
 
 #include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/screen/overview_tables.hpp"
 #include "bench/screen/verdict_entries.hpp"
 #include "bench/screen/warnings.hpp"
-#include "bench/verdict/decide.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 
 namespace mergewise {
-namespace {
 
-bool is_of_skipped_job(const CaseRecord& record) { return is_skipped(record.ratio_fit); }
-
-Screen screen_of_measured_jobs(const Result& first, const StepEvidence& evidence,
-                               const StrategyVerdict& verdict, SkippedCases skipped) {
+Screen measured_screen(const Result& first, const StepEvidence& evidence,
+                       const StrategyVerdict& verdict, SkippedCases skipped) {
   const std::span<const CaseRecord> cases = evidence.cases();
+  if (cases.empty()) return {};
   Screen screen{.warnings = measured_warnings(first, evidence, verdict)};
   if (screen.warnings.contains(Warning::kUntimed)) {
     screen.tables = {sums_table(cases, verdict)};
     return screen;
   }
-  screen.tables = verdict.jobs == 1 ? std::vector{one_job_table(evidence, verdict, skipped)}
-                                    : overview_tables(cases, verdict, output_columns());
+  screen.tables = verdict.has_several_jobs()
+                      ? overview_tables(cases, verdict, output_columns())
+                      : std::vector{one_job_table(evidence, verdict, skipped)};
   std::ranges::move(nccl_tables(evidence, verdict), std::back_inserter(screen.tables));
   std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
   screen.verdict = measured_verdict(evidence, verdict, device_of(first));
   return screen;
 }
 
-// Returns each launch's cases without the jobs that all launches have skipped.
-std::vector<std::vector<CaseRecord>> without_skipped_jobs(const StepEvidence& evidence) {
-  std::vector<std::vector<CaseRecord>> launches(evidence.launches());
-  for (std::size_t i = 0; i < evidence.cases().size(); ++i) {
-    bool is_measured = false;
-    for (std::size_t launch = 0; launch < launches.size(); ++launch)
-      is_measured = is_measured || !is_of_skipped_job(evidence.cases(launch)[i]);
-    for (std::size_t launch = 0; is_measured && launch < launches.size(); ++launch)
-      launches[launch].push_back(evidence.cases(launch)[i]);
-  }
-  return launches;
-}
-
-}  // namespace
-
-Screen measured_screen(const Result& first, const StepEvidence& evidence,
-                       const StrategyVerdict& verdict, SkippedCases skipped) {
-  if (evidence.cases().empty()) return {};
-  if (std::ranges::none_of(evidence.cases(), is_of_skipped_job))
-    return screen_of_measured_jobs(first, evidence, verdict, skipped);
-  // A skipped job has no figures, so a single job beside it gets the table of one job.
-  const auto launches = without_skipped_jobs(evidence);
-  Screen screen;
-  if (!launches.front().empty()) {
-    const StepEvidence rest = launches.size() == 1
-                                  ? StepEvidence(launches.front(), false)
-                                  : StepEvidence(std::vector<std::span<const CaseRecord>>(
-                                        launches.begin(), launches.end()));
-    screen = screen_of_measured_jobs(first, rest, decide_verdict(rest), skipped);
-  }
-  screen.warnings[Warning::kSkippedJobs] = skipped_jobs_text(evidence.cases(), verdict);
+Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  const CaseRecord& first = cases.front();
+  Screen screen{.tables = overview_tables(cases, verdict, output_columns()),
+                .verdict = measured_verdict(StepEvidence(cases, true), verdict, DeviceKind::kCpu)};
+  screen.conditions.device = "Simulated, nothing was run.";
+  screen.conditions.job = fmt::format(
+      "Jobs: {}, with {}{} on the config's link ({:.6g} Gbit/s, {} of latency){}. {}", verdict.jobs,
+      counted(first.ranks, "rank"), first.accelerator.empty() ? "" : " of " + first.accelerator,
+      first.gbps, human_time(first.latency_us.value_or(0) * 1e3),
+      first.ratio_fit ? ", which is slowed or the layers scaled to reach the ratios" : "",
+      densities_text(cases, verdict.rows));
+  screen.conditions.job.erase(screen.conditions.job.find_last_not_of(' ') + 1);
+  screen.warnings[Warning::kSkippedJobs] = skipped_jobs_text(cases, verdict);
+  screen.warnings[Warning::kLeftOutOfScore] = left_out_of_scores_text(cases, verdict);
   return screen;
 }
 

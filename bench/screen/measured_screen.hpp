@@ -12,4 +12,9 @@ namespace mergewise {
 [[nodiscard]] Screen measured_screen(const Result& first, const StepEvidence& evidence,
                                      const StrategyVerdict& verdict, SkippedCases skipped);
 
+/// Fills the same screen for the prediction of a run on several models, but for its paths and the
+/// warnings on costs.
+[[nodiscard]] Screen predicted_run_screen(std::span<const CaseRecord> cases,
+                                          const StrategyVerdict& verdict);
+
 }  // namespace mergewise

@@ -18,15 +18,13 @@ namespace {
 
 using ColumnKind = ScreenColumn::Kind;
 
+constexpr std::size_t kShareWidth = 6;
+
 std::string group_heading(const std::string& compressor) {
   return compressor == "none" ? "" : "With " + compressor + ":";
 }
 
 std::string step_cell(const RankedCase& row) { return step_in_ms(row.step_ns, row.step_ns); }
-
-std::string hidden_cell(const StrategyVerdict& verdict, std::size_t index) {
-  return hidden_text(verdict.rows[index].hidden, std::nullopt);
-}
 
 ScreenColumn score_column(ColumnKind kind) {
   return {.heading = "all jobs", .kind = kind, .terms = {Term::kScore}};
@@ -56,19 +54,44 @@ std::string matrix_cell(std::span<const CaseRecord> cases, const StrategyVerdict
   } else {
     return facts.status == CaseStatus::kOk ? "-" : name_of(facts.status);
   }
-  return fmt::format("{}{}{:>6}", step, facts.distrust.empty() ? " " : "!",
-                     hidden_cell(verdict, index));
+  const std::string hidden = hidden_cell(verdict, {&index, 1});
+  const bool has_mark = hidden.ends_with(kSlowedShareMark) || hidden.ends_with(kUntypicalShareMark);
+  return fmt::format("{}{}{:>{}}", step, facts.distrust.empty() ? " " : "!", hidden,
+                     kShareWidth + (has_mark ? 1 : 0));
+}
+
+// The figures stand below the steps, so each needs a filler where these have their shares.
+std::vector<ScreenRow> reference_rows(const StepMatrix::References& references,
+                                      std::size_t columns) {
+  const auto cell = [](const std::string& figure) {
+    return fmt::format("{} {:>{}}", figure, "", kShareWidth);
+  };
+  ScreenRow steps{.cells = {kComputeAloneLabel}};
+  for (const auto time : references.compute_alone_ns)
+    steps.cells.push_back(cell(time ? step_in_ms(*time, *time) : "-"));
+  ScreenRow ratios{.cells = {"ratio"}};
+  for (const auto ratio : references.ratios)
+    ratios.cells.push_back(cell(ratio ? ratio_text(*ratio) : "-"));
+  steps.cells.resize(columns);
+  ratios.cells.resize(columns);
+  return {std::move(steps), std::move(ratios)};
+}
+
+const char* matrix_title(VerdictBasis basis) {
+  if (basis == VerdictBasis::kPredicted)
+    return "Each job has the predicted step in ms, and its hidden share:";
+  return basis == VerdictBasis::kLaunches
+             ? "Each job has the mean step of the launches in ms, and its hidden share:"
+             : "Each job has the median step in ms, and its hidden share:";
 }
 
 ScreenTable matrix_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                          const StepMatrix& matrix) {
-  ScreenTable table{
-      .title = verdict.launches > 1
-                   ? "Each job has the mean step of the launches in ms, and its hidden share:"
-                   : "Each job has the median step in ms, and its hidden share:",
-      .columns = {{.heading = "strategy", .kind = ColumnKind::kText}}};
+  ScreenTable table{.title = matrix_title(verdict.basis),
+                    .columns = {{.heading = "strategy", .kind = ColumnKind::kText}}};
   for (const std::string& job : matrix.columns)
-    table.columns.push_back({.heading = job + "\nms hidden", .terms = {Term::kHidden}});
+    table.columns.push_back(
+        {.heading = job + "\nms hidden", .terms = {Term::kHidden, ratio_term(cases)}});
   const bool has_scores = !verdict.scores.empty();
   if (has_scores) table.columns.push_back(score_column(ColumnKind::kOptional));
   const std::string* compressor = nullptr;
@@ -86,6 +109,14 @@ ScreenTable matrix_table(std::span<const CaseRecord> cases, const StrategyVerdic
       row.cells.push_back(score_text(scored(verdict.overall_scores(*compressor), line.label)));
     row.footnotes = footnotes_of(cases, verdict, own);
     table.groups.back().rows.push_back(std::move(row));
+    const bool ends_compressor =
+        &line == &matrix.lines.back() || (&line + 1)->compressor != line.compressor;
+    for (const StepMatrix::References& references : matrix.references) {
+      if (!ends_compressor || references.compressors.back() != line.compressor) continue;
+      if (references.compressors.size() > 1) table.groups.emplace_back();
+      std::ranges::move(reference_rows(references, table.columns.size()),
+                        std::back_inserter(table.groups.back().rows));
+    }
   }
   return table;
 }
@@ -102,15 +133,14 @@ ScreenRow job_row(std::span<const CaseRecord> cases, const StrategyVerdict& verd
   const RankedCase& best = ranking.rows.front();
   const CaseRecord& job = cases[best.index];
   const RankedCase* baseline = ranking.baseline ? ranking.row_of(*ranking.baseline) : nullptr;
-  const auto ratio = verdict.rows[best.index].missed_ratio ? verdict.rows[best.index].missed_ratio
-                                                           : job.comm_ratio;
+  const std::optional<double> ratio = verdict.rows[best.index].comm_ratio;
   ScreenRow row{.cells = {job_label(cases, job), ratio ? ratio_text(*ratio) : "-"}};
   if (has_baselines) {
     row.cells.push_back(baseline != nullptr ? step_cell(*baseline) : "-");
-    row.cells.push_back(baseline != nullptr ? hidden_cell(verdict, baseline->index) : "-");
+    row.cells.push_back(baseline != nullptr ? hidden_cell(verdict, {&baseline->index, 1}) : "-");
   }
   row.cells.insert(row.cells.end(),
-                   {best.label, step_cell(best), hidden_cell(verdict, best.index)});
+                   {best.label, step_cell(best), hidden_cell(verdict, {&best.index, 1})});
   const char* unchanged = &best == baseline ? "baseline" : "-";
   if (has_baselines) row.cells.push_back(best.change ? change_text(best.change->value) : unchanged);
   row.is_distrusted =
@@ -126,7 +156,8 @@ ScreenTable jobs_table(std::span<const CaseRecord> cases, const StrategyVerdict&
                                 {.heading = "ratio", .terms = {ratio_term(cases)}}}};
   if (has_baselines) {
     table.columns.push_back({.heading = "DDP ms"});
-    table.columns.push_back({.heading = "hidden", .kind = ColumnKind::kOptional});
+    table.columns.push_back(
+        {.heading = "hidden", .kind = ColumnKind::kOptional, .terms = {Term::kHidden}});
   }
   table.columns.push_back({.heading = "lowest median", .kind = ColumnKind::kText});
   table.columns.push_back({.heading = "step ms"});
@@ -172,7 +203,7 @@ ScreenRow score_row(std::span<const CaseRecord> cases, const StrategyVerdict& ve
     row.cells.push_back(
         score_text(scored(own == verdict.scores.end() ? nullptr : &*own, strategy.label)));
   }
-  row.cells.push_back(hidden_text(strategy.hidden, std::nullopt));
+  row.cells.push_back(hidden_cell(verdict, strategy.cases));
   return row;
 }
 
@@ -204,7 +235,9 @@ std::vector<ScreenTable> overview_tables(std::span<const CaseRecord> cases,
                                          const StrategyVerdict& verdict, std::size_t width) {
   const StepMatrix matrix = step_matrix(cases, verdict);
   std::set<std::string> models;
-  for (const CaseRecord& record : cases) models.insert(record.workload);
+  for (const CaseRecord& record : cases) {
+    if (!is_skipped(record.ratio_fit)) models.insert(record.workload);
+  }
   const bool lacks_scores = std::ranges::any_of(verdict.headlines, [](const Headline& headline) {
     return headline.rule != Headline::Rule::kScore;
   });

@@ -15,6 +15,8 @@ std::set<Footnote> footnotes_of(std::span<const CaseRecord> cases, const Strateg
   for (const std::size_t index : indices) {
     needs = std::max(needs, verdict.rows[index].needs.value_or(PlanNeeds::kDdp));
     if (verdict.rows[index].half_weights) footnotes.insert(Footnote::kMixedPrecision);
+    if (!verdict.rows[index].beyond_label.values().empty())
+      footnotes.insert(Footnote::kFurtherOptions);
   }
   if (needs_defer_updates(needs, cases[indices[0]], verdict.rows[indices[0]])) {
     footnotes.insert(Footnote::kDeferUpdates);
@@ -31,9 +33,26 @@ bool is_any_distrusted(const StrategyVerdict& verdict, std::span<const std::size
       indices, [&](std::size_t index) { return !verdict.rows[index].distrust.empty(); });
 }
 
+std::string hidden_cell(const StrategyVerdict& verdict, std::span<const std::size_t> indices) {
+  double hidden = 0;
+  double slowdown = 0;
+  bool is_untypical = false;
+  for (const std::size_t index : indices) {
+    const CaseRow& row = verdict.rows[index];
+    if (!row.hidden) return "-";
+    hidden += *row.hidden;
+    slowdown += row.compute_slowdown.value_or(0);
+    is_untypical = is_untypical || std::ranges::count(row.flags, kUntypicalTimelineFlag) > 0;
+  }
+  const auto count = static_cast<double>(indices.size());
+  std::string cell = hidden_text(hidden / count, std::nullopt);
+  if (is_untypical) return cell + kUntypicalShareMark;
+  return is_notably_slowed(hidden / count, slowdown / count) ? cell + kSlowedShareMark : cell;
+}
+
 Term ratio_term(std::span<const CaseRecord> cases) {
   const bool of_compressed = std::ranges::any_of(cases, [](const CaseRecord& record) {
-    return !counted_compressor(record.ratio_fit).empty();
+    return record.compressor != "none" && !counted_compressor(record.ratio_fit).empty();
   });
   return of_compressed ? Term::kRatioOfCompressed : Term::kRatio;
 }

@@ -17,6 +17,10 @@ namespace mergewise {
 [[nodiscard]] bool is_any_distrusted(const StrategyVerdict& verdict,
                                      std::span<const std::size_t> indices);
 
+/// Returns the mean hidden share of these cases, with a mark if it needs a caveat, or "-".
+[[nodiscard]] std::string hidden_cell(const StrategyVerdict& verdict,
+                                      std::span<const std::size_t> indices);
+
 /// Returns the term of the column "ratio" of these cases.
 [[nodiscard]] Term ratio_term(std::span<const CaseRecord> cases);
 

@@ -19,8 +19,8 @@ const char* meaning_of(Term term) {
     case Term::kRatio:
       return "ratio: the time to send all gradients at once, divided by the backward pass";
     case Term::kRatioOfCompressed:
-      return "ratio: the time to send all compressed gradients at once, divided by the backward "
-             "pass";
+      return "ratio: the time to send all gradients at once after any compression, divided by the "
+             "backward pass";
     case Term::kStep:
       return "step: the median; +/- is its 95 % interval in this launch";
     case Term::kStepOfLaunches:
@@ -37,6 +37,10 @@ const char* meaning_of(Term term) {
       return "place: strategies that are too close to tell apart share it";
     case Term::kHidden:
       return "hidden: the share of the communication that overlaps with compute";
+    case Term::kSlowedShare:
+      return "*: the compute takes over 2 % longer than alone, and slower compute hides more";
+    case Term::kUntypicalShare:
+      return "?: from a step that was unlike the timed ones";
     case Term::kAdded:
       return "added: the time over a step without communication";
     case Term::kSlowdown:
@@ -57,6 +61,8 @@ const char* meaning_of(Footnote footnote) {
       return "needs another runtime than DDP";
     case Footnote::kBatchNorms:
       return "needs the statistics of batch norms in 16 bits too";
+    case Footnote::kFurtherOptions:
+      return "has switches that are not its default, which the details list";
     case Footnote::kMixedPrecision:
       break;
   }

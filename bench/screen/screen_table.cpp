@@ -61,7 +61,16 @@ TextLines heading_lines(const std::string& heading) {
   return lines;
 }
 
-void make_room(PlacedColumn& placed, const std::string& cell) {
+// Returns the term of the mark that ends this cell of the column, if it has one.
+std::optional<Term> mark_of(const PlacedColumn& placed, const std::string& cell) {
+  if (std::ranges::count(placed.column->terms, Term::kHidden) == 0) return std::nullopt;
+  if (cell.ends_with(kSlowedShareMark)) return Term::kSlowedShare;
+  if (cell.ends_with(kUntypicalShareMark)) return Term::kUntypicalShare;
+  return std::nullopt;
+}
+
+void make_room(PlacedColumn& placed, std::string cell) {
+  if (mark_of(placed, cell)) cell.pop_back();
   placed.width = std::max(placed.width, cell.size());
   for (const std::string& word : wrap_words(cell, 1, 1))
     placed.longest_word = std::max(placed.longest_word, word.size());
@@ -152,9 +161,10 @@ std::string lines_text(const TableLayout& layout, const std::vector<TextLines>& 
     for (std::size_t i = 0; i < cells.size(); ++i) {
       const PlacedColumn& placed = layout.columns[i];
       const std::string cell = part < cells[i].size() ? cells[i][part] : "";
+      const std::size_t mark = mark_of(placed, cell) ? 1 : 0;
       line += placed.is_text() ? fmt::format("{:<{}}", cell, placed.width)
-                               : fmt::format("{:>{}}", cell, placed.width);
-      line.append(kColumnGap, ' ');
+                               : fmt::format("{:>{}}", cell, placed.width + mark);
+      line.append(kColumnGap - mark, ' ');
     }
     if (part == 0) line += ending;
     line.erase(line.find_last_not_of(' ') + 1);
@@ -178,8 +188,9 @@ std::string header_text(const TableLayout& layout) {
 std::string screen_row_text(const TableLayout& layout, const ScreenRow& row, std::size_t width) {
   std::vector<TextLines> cells;
   for (const PlacedColumn& placed : layout.columns) {
-    if (placed.index < row.cells.size())
-      cells.push_back(cell_lines(row.cells[placed.index], placed.width));
+    if (placed.index >= row.cells.size()) continue;
+    const std::string& cell = row.cells[placed.index];
+    cells.push_back(mark_of(placed, cell) ? TextLines{cell} : cell_lines(cell, placed.width));
   }
   const std::size_t room = width - kRemarkIndent;
   const bool has_figures = row.cells.size() > 1;
@@ -226,6 +237,10 @@ PrintedTable print_table(const ScreenTable& table, std::size_t width) {
     for (const ScreenRow& row : group.rows) {
       printed.text += screen_row_text(layout, row, width);
       printed.footnotes.insert(row.footnotes.begin(), row.footnotes.end());
+      for (const PlacedColumn& placed : layout.columns) {
+        if (placed.index >= row.cells.size()) continue;
+        if (const auto term = mark_of(placed, row.cells[placed.index])) printed.terms.insert(*term);
+      }
     }
   }
   return printed;

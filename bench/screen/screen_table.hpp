@@ -22,13 +22,26 @@ enum class Term {
   kPredictedScore,
   kPlace,
   kHidden,
+  kSlowedShare,
+  kUntypicalShare,
   kAdded,
   kSlowdown,
   kBar,
 };
 
 /// What a strategy asks of a training. A footnote has the same number in every output.
-enum class Footnote { kNoClipping = 1, kDeferUpdates, kOtherRuntime, kMixedPrecision, kBatchNorms };
+enum class Footnote {
+  kNoClipping = 1,
+  kDeferUpdates,
+  kOtherRuntime,
+  kMixedPrecision,
+  kBatchNorms,
+  kFurtherOptions
+};
+
+/// These may end a cell of a column with Term::kHidden. They stand in the gap behind that column.
+inline constexpr char kSlowedShareMark = '*';
+inline constexpr char kUntypicalShareMark = '?';
 
 struct ScreenColumn {
   enum class Kind {

@@ -5,6 +5,7 @@
 #include "bench/result/case_labels.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/screen/row_marks.hpp"
+#include "bench/verdict/change_range.hpp"
 #include "bench/verdict/sweep_table.hpp"
 
 #include <fmt/format.h>
@@ -17,7 +18,9 @@ namespace mergewise {
 namespace {
 
 constexpr std::size_t kMaxNamedLeaders = 4;
-// Below either limit, even perfect buckets could gain only a few percent.
+// If communication adds less than this share to the step, even perfect buckets gain little. The
+// limit is wider at a negligible ratio, where that share is mostly noise.
+constexpr double kNoisyAddedShare = 0.1;
 constexpr double kNegligibleRatio = 0.1;
 constexpr double kNegligibleAddedShare = 0.03;
 
@@ -45,8 +48,7 @@ class EntryWriter {
     for (const JobRanking& ranking : verdict.rankings) {
       if (ranking.compressor != headline.compressor || ranking.rows.empty()) continue;
       rankings_.push_back(&ranking);
-      if (const auto base = verdict.jobs == 1 ? ranking.job_baseline : ranking.baseline)
-        baselines_.push_back(*base);
+      if (const auto base = verdict.shown_baseline(ranking)) baselines_.push_back(*base);
     }
   }
 
@@ -83,10 +85,39 @@ class EntryWriter {
     return verdict_.rows[index].label + (marks.empty() ? "" : " " + marks);
   }
 
+  // The size that was tuned for a single job is what the reader would have to set.
+  [[nodiscard]] std::string name_to_follow(std::size_t index) const {
+    const std::string tuned = scores_ == nullptr ? tuned_text(verdict_.rows[index]) : "";
+    const bool has_one_size = !tuned.empty() && headline_.rule == Headline::Rule::kJob;
+    return has_one_size ? fmt::format("{} with {}", name(index), tuned) : name(index);
+  }
+
+  // Ends a sentence on a strategy's score. `subject` names the strategy if that sentence has
+  // others.
+  [[nodiscard]] std::string with_range(std::size_t index, const std::string& subject = "") const {
+    const auto range = scores_ == nullptr ? std::nullopt : change_range(cases_, verdict_, index);
+    const bool repeats_the_score = range && range->least == range->greatest && !range->worst_loss;
+    if (!range || repeats_the_score) return ".";
+    const std::string own = subject.empty() ? "" : subject + ": ";
+    const std::string text = fmt::format(" ({}{} in the single jobs).", own, range_text(*range));
+    if (!range->worst_loss) return text;
+    return text + fmt::format(" {} is slower on {}.", subject.empty() ? "It" : subject,
+                              job_name(cases_, verdict_, *range->worst_loss));
+  }
+
+  [[nodiscard]] bool is_predicted() const { return verdict_.basis == VerdictBasis::kPredicted; }
+  [[nodiscard]] const char* is_clearly_faster() const {
+    return is_predicted() ? "is predicted to be 1 % faster" : "is measurably faster";
+  }
+  [[nodiscard]] const char* is_fastest() const {
+    return is_predicted() ? "is predicted to be the fastest" : "is the fastest";
+  }
+
   [[nodiscard]] std::string scope() const {
     if (headline_.rule == Headline::Rule::kJobsLed)
       return fmt::format(" in {} of {} jobs", headline_.jobs_led, headline_.jobs);
-    const bool is_one_of_several = headline_.rule == Headline::Rule::kJob && verdict_.jobs > 1;
+    const bool is_one_of_several =
+        headline_.rule == Headline::Rule::kJob && verdict_.has_several_jobs();
     return is_one_of_several ? " on " + job_name(cases_, verdict_, first_) : "";
   }
 
@@ -109,7 +140,8 @@ class EntryWriter {
     const std::string change = at_change(headline_.change);
     if (headline_.standing >= Standing::kAlone) {
       return is_baseline(first_) ? "DDP's default had no rival."
-                                 : fmt::format("only {} was measured{}.", all, change);
+                                 : fmt::format("only {} was {}{}.", all,
+                                               is_predicted() ? "predicted" : "measured", change);
     }
     if (headline_.standing == Standing::kTooFewSamples) {
       return fmt::format("the samples are too few to name a winner; {} has the lowest median{}.",
@@ -119,12 +151,16 @@ class EntryWriter {
       return fmt::format("the noise hides the order of {}{}.", all, scope());
     const bool wins = headline_.standing == Standing::kWinner;
     if (keeps_baseline() && !(wins && is_baseline(first_)))
-      return fmt::format("nothing is measurably faster than DDP's default{}.",
+      return fmt::format("nothing {} than DDP's default{}.", is_clearly_faster(),
                          headline_.rule == Headline::Rule::kJob ? scope() : "");
     if (wins && headline_.rule == Headline::Rule::kJobsLed)
       return fmt::format("{} is the fastest, or ties for that,{}.", all, scope());
-    if (wins) return fmt::format("{} is the fastest{}{}.", all, scope(), change);
-    return fmt::format("{} tie{}{}.", all, scope(), change.empty() ? "" : change.substr(1));
+    if (wins) {
+      return fmt::format("{} {}{}{}{}", name_to_follow(first_), is_fastest(), scope(), change,
+                         with_range(first_));
+    }
+    return fmt::format("{} tie{}{}{}", all, scope(), change.empty() ? "" : change.substr(1),
+                       with_range(first_, verdict_.rows[first_].label));
   }
 
   // Of several that tie, the verdict may name one with a slightly longer step.
@@ -141,24 +177,24 @@ class EntryWriter {
     const auto& ddp = headline_.for_ddp;
     if (!ddp || headline_.standing >= Standing::kTooFewSamples || keeps_baseline()) return "";
     if (!is_baseline(ddp->index)) {
-      return fmt::format("In plain DDP, {} {}{}.", name(ddp->index),
-                         is_first_in_ddp(ddp->index) ? "is the fastest" : "ties for first place",
-                         at_change(ddp->change));
+      return fmt::format("In plain DDP, {} {}{}{}", name_to_follow(ddp->index),
+                         is_first_in_ddp(ddp->index) ? is_fastest() : "ties for first place",
+                         at_change(ddp->change), with_range(ddp->index));
     }
     const auto& rows = verdict_.ranking_of(ddp->index).rows;
     return std::ranges::count(rows, PlanNeeds::kDdp, &RankedCase::needs) == 1
                ? "In plain DDP, its default had no rival."
-               : "In plain DDP, nothing is measurably faster than its default.";
+               : fmt::format("In plain DDP, nothing {} than its default.", is_clearly_faster());
   }
 
   [[nodiscard]] std::string fast_network() const {
     const auto leaves_nothing_to_gain = [&](std::size_t baseline) {
-      const auto ratio = evidence_.mean_of({baseline}, std::mem_fn(&CaseRecord::comm_ratio));
-      const auto compute =
-          evidence_.mean_of({baseline}, std::mem_fn(&CaseRecord::compute_alone_ns));
+      const std::optional<double> ratio = verdict_.rows[baseline].comm_ratio;
+      const std::optional<Nanoseconds> compute = verdict_.rows[baseline].compute_alone_ns;
       if (!ratio || !compute) return false;
       const double added_share = 1 - *compute / evidence_.step(baseline);
-      return *ratio < kNegligibleRatio || (*ratio < 1 && added_share < kNegligibleAddedShare);
+      const double limit = *ratio < kNegligibleRatio ? kNoisyAddedShare : kNegligibleAddedShare;
+      return *ratio < 1 && added_share < limit;
     };
     if (headline_.compressor != "none" || !keeps_baseline() ||
         !std::ranges::all_of(baselines_, leaves_nothing_to_gain))
@@ -175,7 +211,8 @@ class EntryWriter {
     std::vector<double> factors;
     for (const JobRanking* ranking : rankings_) {
       const auto& dense = ranking->job_baseline;
-      if (verdict_.jobs == 1 || !ranking->baseline || !dense || cases_[*dense].compressor != "none")
+      if (!verdict_.has_several_jobs() || !ranking->baseline || !dense ||
+          cases_[*dense].compressor != "none")
         continue;
       if (const auto& change = ranking->row_of(*ranking->baseline)->job_change)
         factors.push_back(1 + change->value);
@@ -201,7 +238,7 @@ class EntryWriter {
 std::string baseline_name(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   std::set<std::string> compressors;
   for (const JobRanking& ranking : verdict.rankings) {
-    if (const auto baseline = verdict.jobs == 1 ? ranking.job_baseline : ranking.baseline)
+    if (const auto baseline = verdict.shown_baseline(ranking))
       compressors.insert(cases[*baseline].compressor);
   }
   if (compressors.empty()) return "";
@@ -225,7 +262,7 @@ ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdi
                             .finding = EntryWriter(evidence, verdict, headline, device).text()});
   }
   if (made.entries.empty() && std::ranges::any_of(cases, sends_nothing, &CaseRecord::flags))
-    made.entries.push_back({.subject = "none", .finding = std::string(kOneRankText) + "."});
+    made.entries.push_back({.subject = "none", .finding = one_rank_text(device) + "."});
   // The settings are compared by the samples of one launch.
   if (verdict.launches > 1) return made;
   for (const CaseList& sweep : nccl_sweeps(cases, verdict)) {

@@ -3,25 +3,22 @@
 
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
+#include "bench/result/missed_costs.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/verdict/job_tables.hpp"
+#include "bench/verdict/stalled_steps.hpp"
 #include "bench/verdict/summary_tables.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <cmath>
-#include <numeric>
 
 namespace mergewise {
 namespace {
 
 constexpr std::size_t kMaxWarnedNames = 3;
-// Both are multiples of a case's median step.
-constexpr double kStalledStep = 1.5;
-constexpr double kNotableMeanStep = 1.1;
 
 void add_unless_present(std::vector<std::string>& texts, std::string text) {
   if (!text.empty() && std::ranges::count(texts, text) == 0) texts.push_back(std::move(text));
@@ -87,27 +84,18 @@ class WarningFinder {
 
   // The table has medians, which a minority of very long steps does not move.
   [[nodiscard]] std::string stalled_steps() const {
-    const auto mean_against_median = [](const CaseRecord& record) -> std::optional<double> {
-      const std::vector<Nanoseconds>& steps = record.samples_ns;
-      if (!is_timed(record) || steps.empty()) return std::nullopt;
-      const Nanoseconds total = std::accumulate(steps.begin(), steps.end(), 0.0);
-      return total / static_cast<double>(steps.size()) / record.summary->median;
-    };
     CaseList found;
     double largest = 0;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
-      const double mean_step = evidence_.mean_of({i}, mean_against_median).value_or(0);
-      // Any machine has a single stall now and then.
-      const bool stalls = mean_step >= kNotableMeanStep && count_stalled_steps(i) > 1;
-      if (!stalls) continue;
+      if (!has_row_flag(verdict_.rows[i], kStalledStepsFlag)) continue;
       found.push_back(i);
-      largest = std::max(largest, mean_step);
+      largest = std::max(largest, stalling_of(evidence_, i).value_or(0));
     }
     if (found.empty()) return "";
     return fmt::format(
         "In {}, some steps stalled, so the mean step is up to {} longer than the median shown. "
         "Look for lost packets or a busy host.",
-        names(found), percent_text(largest - 1));
+        names(found), percent_text(largest));
   }
 
   // Every case of a job has the findings on its hosts and links.
@@ -124,17 +112,38 @@ class WarningFinder {
 
   // The cases of a single job have rows, which say this.
   [[nodiscard]] std::string unmeasured() const {
-    const auto status = [](const CaseRecord&, const CaseRow& row) { return status_remark(row); };
-    return verdict_.jobs == 1 ? "" : on_each_text(status, "Of {}, the status is {}.");
+    const auto status = [](const CaseRecord& record, const CaseRow& row) {
+      return is_skipped(record.ratio_fit) ? "" : status_remark(row);
+    };
+    return verdict_.has_several_jobs() ? on_each_text(status, "Of {}, the status is {}.") : "";
   }
 
-  template <typename TextOf>
-  [[nodiscard]] std::string on_scores(const TextOf& text_of) const {
+  [[nodiscard]] std::string missed_ratios() const {
     std::vector<std::string> sentences;
     for (const Scores& scores : verdict_.scores) {
-      if (!scores.comm_ratio) add_unless_present(sentences, text_of(cases_, verdict_, scores));
+      if (!scores.comm_ratio)
+        add_unless_present(sentences, missed_ratios_text(cases_, verdict_, scores));
     }
     return join(sentences, " ");
+  }
+
+  // Names the case that missed its stored costs by the largest share of its step.
+  [[nodiscard]] std::string other_link_costs() const {
+    std::string text;
+    double largest = 0;
+    for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
+      for (std::size_t i = 0; i < cases_.size(); ++i) {
+        const auto missed = missed_link_cost(evidence_.cases(launch)[i]);
+        const bool is_flagged = has_row_flag(verdict_.rows[i], kOtherLinkCostsFlag);
+        if (!is_flagged || !missed || missed->share_of_step <= largest) continue;
+        largest = missed->share_of_step;
+        text = fmt::format(
+            "The plans assume stored costs, by which the collectives of {} take {}, but they took "
+            "{}. To plan for this link, measure its costs again.",
+            names({i}), human_time(missed->assumed_ns), human_time(missed->took_ns));
+      }
+    }
+    return text;
   }
 
   // All cases of a job and compressor have the flag.
@@ -173,9 +182,10 @@ class WarningFinder {
     CaseList found;
     double largest = 0;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
-      const double slowdown = verdict_.rows[i].compute_slowdown.value_or(0);
-      if (slowdown > kNotableSlowdown && verdict_.rows[i].hidden) found.push_back(i);
-      if (verdict_.rows[i].hidden) largest = std::max(largest, slowdown);
+      const CaseRow& row = verdict_.rows[i];
+      if (!is_notably_slowed(row.hidden, row.compute_slowdown)) continue;
+      found.push_back(i);
+      largest = std::max(largest, row.compute_slowdown.value_or(0));
     }
     if (found.empty()) return "";
     return fmt::format("In {}, the compute took up to {} longer than alone, so it hides more.",
@@ -197,7 +207,7 @@ class WarningFinder {
       return fmt::format(
           "The compute{} takes {} here, but about {} in eager PyTorch, so a training may gain "
           "less.",
-          verdict_.jobs > 1 ? " of " + record.workload : "",
+          verdict_.has_several_jobs() ? " of " + record.workload : "",
           human_time(record.compute_alone_ns.value_or(0)), human_time(record.compute->eager_ns));
     }
     return "";
@@ -227,18 +237,6 @@ class WarningFinder {
   }
 
  private:
-  // The case must be timed in every launch.
-  [[nodiscard]] std::ptrdiff_t count_stalled_steps(std::size_t i) const {
-    std::ptrdiff_t count = 0;
-    for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
-      const CaseRecord& record = evidence_.cases(launch)[i];
-      const Nanoseconds limit = kStalledStep * record.summary->median;
-      count += std::ranges::count_if(record.samples_ns,
-                                     [limit](Nanoseconds step) { return step > limit; });
-    }
-    return count;
-  }
-
   [[nodiscard]] std::string names(const CaseList& found) const {
     const auto timed = static_cast<std::size_t>(std::ranges::count_if(cases_, is_timed));
     const auto has_time = [&](std::size_t index) { return is_timed(cases_[index]); };
@@ -247,7 +245,7 @@ class WarningFinder {
     std::vector<std::string> all(found.size());
     for (std::size_t k = 0; k < std::min(found.size(), kMaxWarnedNames); ++k) {
       all[k] = case_name(cases_[found[k]], verdict_.rows[found[k]]);
-      if (verdict_.jobs > 1) all[k] += " on " + job_name(cases_, verdict_, found[k]);
+      if (verdict_.has_several_jobs()) all[k] += " on " + job_name(cases_, verdict_, found[k]);
     }
     return join_with_and(all, kMaxWarnedNames);
   }
@@ -261,25 +259,20 @@ class WarningFinder {
 std::string other_compressor_costs(const Result& result) {
   const bool copies = result.config->is_object() && result.config->value("buffers", "") == "copy";
   std::string text;
-  double largest = 0.1;
+  double largest = 0;
   for (const CaseRecord& record : result.cases) {
-    const auto& planned = record.compression;
-    if (!planned || planned->simulated || !record.summary || record.spans.empty() ||
-        std::ranges::count(result.calibrations, record.profile, &Calibration::profile) > 0)
-      continue;
-    const Profile& profile = result.profiles.at(record.profile);
-    Nanoseconds given = planned->planned_compress_ns + planned->planned_decompress_ns;
-    if (copies) given += profile.pack(planned->dense_bytes) + profile.unpack(planned->dense_bytes);
-    Nanoseconds took = 0;
-    for (const MeasuredSpan& span : record.spans) {
-      if (span.activity == "pack" || span.activity == "unpack") took += span.end - span.begin;
-    }
-    const double share = std::abs(given - took) / record.summary->median;
-    if (!(share > largest) || std::max(given, took) < 2 * std::min(given, took)) continue;
-    largest = share;
+    // Older results lack the flag, so this asks its rule again.
+    const bool has_given_costs =
+        record.compression && result.profiles.contains(record.profile) &&
+        std::ranges::count(result.calibrations, record.profile, &Calibration::profile) == 0;
+    if (!has_given_costs) continue;
+    const auto missed = missed_compressor_cost(record, result.profiles.at(record.profile), copies);
+    if (!missed || missed->share_of_step <= largest) continue;
+    largest = missed->share_of_step;
     text = fmt::format(
         "The plans for {} assume that it takes {} in a step of {}, but it took {}.{}",
-        record.compressor, human_time(given), record.strategy, human_time(took),
+        record.compressor, human_time(missed->assumed_ns), record.strategy,
+        human_time(missed->took_ns),
         has_real_compute(result)
             ? ""
             : " To wait for the assumed time, set `compute: {compressors: simulated}`.");
@@ -325,11 +318,25 @@ std::string skipped_jobs_text(std::span<const CaseRecord> cases, const StrategyV
   return join(sentences, " ");
 }
 
+std::string left_out_of_scores_text(std::span<const CaseRecord> cases,
+                                    const StrategyVerdict& verdict) {
+  std::vector<std::string> sentences;
+  for (Scores scores : verdict.scores) {
+    std::erase_if(scores.left_out_rankings, [&](std::size_t k) {
+      return is_skipped(cases[verdict.rankings[k].cases.front()].ratio_fit);
+    });
+    if (!scores.comm_ratio)
+      add_unless_present(sentences, left_out_of_score_text(cases, verdict, scores));
+  }
+  return join(sentences, " ");
+}
+
 Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
                            const StrategyVerdict& verdict) {
   const WarningFinder find(evidence, verdict);
   Warnings warnings{
       {Warning::kHostsAndLinks, find.findings()},
+      {Warning::kSkippedJobs, skipped_jobs_text(evidence.cases(), verdict)},
       {Warning::kUnusedSetting, find.on_each_text(unused_setting_text, "In {}: {}.")}};
   for (const CaseRecord& record : evidence.cases()) {
     const auto why = why_untimed(record.flags);
@@ -340,9 +347,13 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
   warnings.insert({
       {Warning::kDistrusted, find.distrusted()},
       {Warning::kStalledSteps, find.stalled_steps()},
+      {Warning::kUntypicalTimeline,
+       find.on_flagged({kUntypicalTimelineFlag},
+                       "In {}, no recorded step was as long as the timed ones, so the hidden share "
+                       "may be off.")},
       {Warning::kUnmeasured, find.unmeasured()},
-      {Warning::kLeftOutOfScore, find.on_scores(left_out_of_score_text)},
-      {Warning::kMissedRatio, find.on_scores(missed_ratios_text)},
+      {Warning::kLeftOutOfScore, left_out_of_scores_text(evidence.cases(), verdict)},
+      {Warning::kMissedRatio, find.missed_ratios()},
       {Warning::kReplacedBuiltIn,
        find.on_each_text(replaced_name, "In {}, your command replaces the built-in {}.")},
       {Warning::kOversubscribed,
@@ -362,6 +373,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
                        "Adam and without checkpointing, by our estimate.")},
       {Warning::kSendsMore,
        find.on_each_text(wasteful_compressor, "In {}, {} sends more bytes than no compression.")},
+      {Warning::kOtherLinkCosts, find.other_link_costs()},
       {Warning::kOtherCompressorCosts, other_compressor_costs(first)},
       {Warning::kUncertainPlans, find.uncertain_plans()},
       {Warning::kSearchGaveUp, find.ended_searches()},

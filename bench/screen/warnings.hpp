@@ -15,4 +15,8 @@ namespace mergewise {
 [[nodiscard]] std::string skipped_jobs_text(std::span<const CaseRecord> cases,
                                             const StrategyVerdict& verdict);
 
+/// Returns sentences on the jobs and the strategies that a score lacks, but for skipped jobs.
+[[nodiscard]] std::string left_out_of_scores_text(std::span<const CaseRecord> cases,
+                                                  const StrategyVerdict& verdict);
+
 }  // namespace mergewise

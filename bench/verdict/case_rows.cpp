@@ -170,6 +170,7 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) 
   if (!row.distrust.empty()) remarks.emplace_back("do not trust this time");
   std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
   std::ranges::move(adaptation_remarks(row), std::back_inserter(remarks));
+  if (row.default_density) remarks.push_back(fmt::format("density={}", *row.default_density));
   if (!record.sweep.empty()) remarks.push_back("NCCL: " + record.sweep);
   if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));
   const bool predicted = verdict.basis == VerdictBasis::kPredicted;
@@ -194,18 +195,38 @@ std::string matrix_cell(const StrategyVerdict& verdict, std::optional<std::size_
                      row.distrust.empty() ? "" : " (do not trust)");
 }
 
-std::string markdown_matrix(const StepMatrix& matrix, const StrategyVerdict& verdict) {
+std::string reference_lines(const StepMatrix::References& references) {
+  // References that all compressors share name none of them.
+  const bool is_own = references.compressors.size() == 1;
+  const std::string compressor = is_own ? markdown_text(references.compressors[0]) : "";
+  std::vector<std::string> steps{kComputeAloneLabel, compressor};
+  std::vector<std::string> ratios{"ratio", compressor};
+  for (const auto time : references.compute_alone_ns)
+    steps.push_back(time ? in_ms(*time) + " ms" : "-");
+  for (const auto ratio : references.ratios) ratios.push_back(ratio ? ratio_text(*ratio) : "-");
+  return markdown_line(steps) + markdown_line(ratios);
+}
+
+std::string markdown_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  const StepMatrix matrix = step_matrix(cases, verdict);
+  const std::string densities = densities_text(cases, verdict.rows);
   if (matrix.lines.empty()) return "";
   std::vector<std::string> header{"strategy", "compressor"};
   for (const std::string& name : matrix.columns) header.push_back(markdown_text(name));
   std::string text =
       "\nEach cell has the step time, and the share of the communication that is hidden behind "
-      "compute. Compression counts as compute, so a slow step can hide 100 %.\n\n" +
-      markdown_line(header) + markdown_line(std::vector<std::string>(header.size(), "---"));
-  for (const StepMatrix::Line& line : matrix.lines) {
-    std::vector<std::string> cells{markdown_text(line.label), markdown_text(line.compressor)};
-    for (const auto index : line.cases) cells.push_back(matrix_cell(verdict, index));
-    text += markdown_line(cells);
+      "compute. Compression counts as compute, so a slow step can hide 100 %. The ratio is the "
+      "time to send a job's gradients at once, divided by its backward pass." +
+      (densities.empty() ? "" : " " + densities) + "\n\n" + markdown_line(header) +
+      markdown_line(std::vector<std::string>(header.size(), "---"));
+  for (const StepMatrix::References& references : matrix.references) {
+    for (const StepMatrix::Line& line : matrix.lines) {
+      if (std::ranges::count(references.compressors, line.compressor) == 0) continue;
+      std::vector<std::string> cells{markdown_text(line.label), markdown_text(line.compressor)};
+      for (const auto index : line.cases) cells.push_back(matrix_cell(verdict, index));
+      text += markdown_line(cells);
+    }
+    text += reference_lines(references);
   }
   return text;
 }
@@ -234,10 +255,11 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
         header.push_back(csv_text(name));
         cells.push_back(swept_cell(own.row, name));
       }
-      if (is_csv) {  // It comes last, so that the other columns keep their positions.
-        header.emplace_back("comm_ratio");
-        cells.push_back(
-            csv_number(own.row.missed_ratio ? own.row.missed_ratio : own.record.comm_ratio));
+      if (is_csv) {  // These come last, so that the other columns keep their positions.
+        header.insert(header.end(), {"comm_ratio", "compute_slowdown_fraction", "beyond_label"});
+        cells.insert(cells.end(),
+                     {csv_number(own.row.comm_ratio), csv_number(own.row.compute_slowdown),
+                      csv_text(options_text(own.row.beyond_label))});
       }
       if (text.empty()) {
         add_line(header);
@@ -248,7 +270,7 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
   }
   // The table of the cases comes first, because scripts read it from the first line on.
   if (is_csv || !has_step_matrix(cases, verdict)) return text;
-  return text + markdown_matrix(step_matrix(cases, verdict), verdict);
+  return text + markdown_matrix(cases, verdict);
 }
 
 }  // namespace mergewise

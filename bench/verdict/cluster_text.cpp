@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/memory_flags.hpp"
+#include "bench/verdict/change_range.hpp"
 #include "bench/verdict/cluster_choice.hpp"
 #include "bench/verdict/cluster_groups.hpp"
 #include "bench/verdict/cluster_rankings.hpp"
@@ -90,12 +91,13 @@ std::string assumed_text(const ClusterRanking& ranking, std::span<const CaseReco
 
 class ClusterConclusion {
  public:
-  ClusterConclusion(const ClusterRanking& ranking, std::span<const CaseRecord> cases)
-      : ranking_(ranking), cases_(cases) {}
+  ClusterConclusion(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
+                    const StrategyVerdict& verdict)
+      : ranking_(ranking), cases_(cases), verdict_(verdict) {}
 
   [[nodiscard]] std::vector<std::string> sentences() const {
     if (ranking_.entries.empty()) return {"No job could be ranked."};
-    std::vector<std::string> all{action(), lead(), weights(), lossy()};
+    std::vector<std::string> all{action(), range(), lead(), weights(), lossy()};
     if (!all.back().empty()) all.back() += " Rounding the gradients is lossy, and has no place.";
     std::erase(all, "");
     return all;
@@ -103,14 +105,15 @@ class ClusterConclusion {
 
   [[nodiscard]] std::string lossless() const {
     if (ranking_.entries.empty()) return sentences().front();
-    const std::string todo = action();
-    return todo.empty() ? lead() : todo + " " + lead();
+    std::vector<std::string> all{action(), range(), lead()};
+    std::erase(all, "");
+    return join(all, " ");
   }
 
   [[nodiscard]] std::string lossy() const {
     std::vector<std::string> found;
     for (const ClusterEntry& entry : ranking_.entries) {
-      if (entry.kind != ClusterEntry::Kind::kLossy) continue;
+      if (entry.kind != ClusterEntry::Kind::kLossy || (entry.is_hook && is_hook_told())) continue;
       const bool has_own_baseline = entry.is_hook && hook_has_own_baseline(ranking_, cases_);
       found.push_back(fmt::format(
           "{} is at {}{}.", entry.is_hook ? "DDP with only PyTorch's 16-bit hook" : name(entry),
@@ -125,6 +128,16 @@ class ClusterConclusion {
   [[nodiscard]] bool is_baseline(const ClusterEntry& entry) const {
     return entry.cases == ranking_.baselines;
   }
+  // Each compressor's ranking has the same hook, against the same uncompressed baseline.
+  [[nodiscard]] bool is_hook_told() const {
+    const std::string place = cluster_name(cases_[ranking_.first_case]);
+    return std::ranges::any_of(verdict_.clusters, [&](const ClusterRanking& other) {
+      return other.first_case < ranking_.first_case &&
+             cluster_name(cases_[other.first_case]) == place &&
+             std::ranges::any_of(other.entries, &ClusterEntry::is_hook);
+    });
+  }
+
   [[nodiscard]] bool has_gains() const {
     return ranking_.outcome == Outcome::kWinner || ranking_.outcome == Outcome::kLeadingGroup;
   }
@@ -180,6 +193,45 @@ class ClusterConclusion {
     return text + fmt::format(" With `bucket_cap_mb={}`, DDP is at {}.", *cap, scores(best));
   }
 
+  // Returns what must be set besides the entry's label, beginning with a space, or "".
+  [[nodiscard]] std::string further_options(const ClusterEntry& entry) const {
+    constexpr std::size_t kMaxListed = 4;
+    Options switches = verdict_.rows[entry.cases.front()].beyond_label;
+    std::vector<std::string> sizes;
+    for (const std::size_t index : entry.cases) {
+      const CaseRecord& record = cases_[index];
+      if (record.tuned.values().empty()) continue;
+      for (const auto& [option, value] : record.tuned.values()) switches.erase(option);
+      sizes.push_back("`" + options_text(record.tuned) + "`");
+      if (entry.cases.size() > 1) sizes.back() += " for " + job_label(entry, record);
+    }
+    if (sizes.size() > kMaxListed) sizes = {"the tuned sizes that the details list"};
+    std::vector<std::string> parts;
+    if (!switches.values().empty()) parts.push_back("`" + options_text(switches) + "`");
+    if (!sizes.empty()) parts.push_back(join_with_and(sizes));
+    return parts.empty() ? "" : " It needs " + join(parts, ", and ") + ".";
+  }
+
+  // The mean over several models can hide a loss on one of them.
+  [[nodiscard]] std::string range() const {
+    std::optional<std::size_t> named = ranking_.beyond_ddp;
+    if (!named && ranking_.changes_ddp) named = ranking_.best_for_ddp;
+    if (!named && ranking_.outcome == Outcome::kWinner) named = 0;
+    if (!named || ranking_.entries[*named].cases.size() < 2) return "";
+    const ClusterEntry& entry = ranking_.entries[*named];
+    const auto better_of = [](const ChangePair& change) {
+      return std::min(change.with_slowdown, change.without_slowdown);
+    };
+    const auto worst = std::ranges::max_element(entry.changes, {}, worse_of);
+    const ChangeRange all{.least = better_of(std::ranges::min(entry.changes, {}, better_of)),
+                          .greatest = worse_of(*worst)};
+    const CaseRecord& job =
+        cases_[entry.cases[static_cast<std::size_t>(worst - entry.changes.begin())]];
+    return fmt::format(
+        "In the single jobs, {} is at {}{}.", name(entry), range_text(all),
+        all.greatest >= kNotableGain ? ", and can lose on " + job_label(entry, job) : "");
+  }
+
   [[nodiscard]] std::string action() const {
     if (ranking_.outcome == Outcome::kUnranked) return "";
     std::string within = ranking_.changes_ddp
@@ -190,11 +242,8 @@ class ClusterConclusion {
       return within;
     }
     const ClusterEntry& other = ranking_.entries[*ranking_.beyond_ddp];
-    const std::string tuned =
-        other.cases.size() == 1 ? options_text(cases_[other.cases.front()].tuned) : "";
-    return fmt::format("If your training can follow it, use {}{}, which is at {}. Otherwise {}",
-                       name(other), tuned.empty() ? "" : " with `" + tuned + "`", scores(other),
-                       within);
+    return fmt::format("If your training can follow it, use {}, which is at {}.{} Otherwise {}",
+                       name(other), scores(other), further_options(other), within);
   }
 
   [[nodiscard]] std::string lead() const {
@@ -245,6 +294,7 @@ class ClusterConclusion {
 
   const ClusterRanking& ranking_;
   std::span<const CaseRecord> cases_;
+  const StrategyVerdict& verdict_;
 };
 
 }  // namespace
@@ -254,27 +304,29 @@ std::string cluster_name(const CaseRecord& record) {
   if (!record.accelerator.empty()) text += " of " + record.accelerator;
   text += ", " + record.cluster;
   if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
-  if (record.compressor != "none") text += ", with " + record.compressor;
   return text + requested_ratio_text(record.ratio_fit);
 }
 
-std::string lossless_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
-  return ClusterConclusion(ranking, cases).lossless();
+std::string lossless_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
+                             const StrategyVerdict& verdict) {
+  return ClusterConclusion(ranking, cases, verdict).lossless();
 }
 
-std::string lossy_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
-  return ClusterConclusion(ranking, cases).lossy();
+std::string lossy_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
+                          const StrategyVerdict& verdict) {
+  return ClusterConclusion(ranking, cases, verdict).lossy();
 }
 
 void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict) {
   const CaseRecord& first = cases[ranking.first_case];
   ranking.title = "Predicted ranking on " + cluster_name(first);
+  if (first.compressor != "none") ranking.title += ", with " + first.compressor;
   ranking.baseline_name = "DDP's default";
   if (first.compressor != "none") ranking.baseline_name += " with " + first.compressor;
   ranking.assumed = assumed_text(ranking, cases);
   ranking.groups = entry_groups(ranking, cases);
-  ranking.conclusion = ClusterConclusion(ranking, cases).sentences();
+  ranking.conclusion = ClusterConclusion(ranking, cases, verdict).sentences();
   ranking.notes = ranking_notes(ranking, cases, verdict.rows);
 }
 

@@ -13,14 +13,16 @@ namespace mergewise {
 void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict);
 
-/// Names the ranks, GPU, network, compressor and ratio of the ranking that has this case.
+/// Names the ranks, GPU, network and ratio of the ranking that has this case.
 [[nodiscard]] std::string cluster_name(const CaseRecord& record);
 
 /// These return the conclusion's sentences on what to set and on the leaders, and those on the rows
 /// that round gradients. The latter may be "".
 [[nodiscard]] std::string lossless_finding(const ClusterRanking& ranking,
-                                           std::span<const CaseRecord> cases);
+                                           std::span<const CaseRecord> cases,
+                                           const StrategyVerdict& verdict);
 [[nodiscard]] std::string lossy_finding(const ClusterRanking& ranking,
-                                        std::span<const CaseRecord> cases);
+                                        std::span<const CaseRecord> cases,
+                                        const StrategyVerdict& verdict);
 
 }  // namespace mergewise

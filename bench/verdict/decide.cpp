@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 
 namespace mergewise {
@@ -176,8 +177,12 @@ StrategyVerdict decide_verdict(const StepEvidence& evidence) {
   StrategyVerdict verdict{
       .basis = evidence.basis(), .launches = evidence.launches(), .rows = rows_of(evidence)};
   verdict.rankings = rank_jobs(evidence, verdict.rows);
-  for (const JobRanking& ranking : verdict.rankings)
+  std::set<std::size_t> skipped;
+  for (const JobRanking& ranking : verdict.rankings) {
     verdict.jobs = std::max(verdict.jobs, ranking.job + 1);
+    if (is_of_skipped_job(evidence, ranking)) skipped.insert(ranking.job);
+  }
+  verdict.skipped_jobs = skipped.size();
   for (const std::string& compressor : ranked_compressors(verdict.rankings)) {
     std::vector<const JobRanking*> own;
     for (const JobRanking& ranking : verdict.rankings) {

@@ -4,6 +4,7 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
+#include "bench/verdict/change_range.hpp"
 
 #include <fmt/format.h>
 
@@ -45,7 +46,7 @@ class HeadlineWriter {
     if (headline_.standing == Standing::kAlone) return "";
     const std::string start = compressor_phrase(headline_.compressor) + ", ";
     if (headline_.standing == Standing::kTooFewSamples) return start + undecided();
-    return start + leaders() + weights() + runners_up() + doubt();
+    return start + leaders() + range() + weights() + runners_up() + doubt();
   }
 
  private:
@@ -60,7 +61,7 @@ class HeadlineWriter {
 
   [[nodiscard]] std::string scope() const {
     if (headline_.rule == Headline::Rule::kJob)
-      return verdict_.jobs > 1 ? " on " + job_name(cases_, verdict_, first_) : "";
+      return verdict_.has_several_jobs() ? " on " + job_name(cases_, verdict_, first_) : "";
     if (headline_.rule == Headline::Rule::kScore)
       return " over " + counted(static_cast<std::int64_t>(headline_.jobs), "job");
     return fmt::format(" in {} of {} jobs", headline_.jobs_led, headline_.jobs);
@@ -81,7 +82,7 @@ class HeadlineWriter {
   }
 
   [[nodiscard]] std::string against_baseline(const StepChange& change) const {
-    const bool across = verdict_.jobs == 1 && row(first_).job_change;
+    const bool across = !verdict_.has_several_jobs() && row(first_).job_change;
     const auto& baseline = verdict_.ranking_of(first_).job_baseline;
     std::string text = change_text(change.value) + " against DDP's default";
     if (across && baseline) {
@@ -136,6 +137,14 @@ class HeadlineWriter {
             : fmt::format("there is a tie between {}{}.", all, scope());
     if (!change) return tie;
     return fmt::format("{} {} is at {}.{}", tie, names.front(), against_baseline(*change), causes);
+  }
+
+  [[nodiscard]] std::string range() const {
+    const std::optional<ChangeRange> own = change_range(cases_, verdict_, first_);
+    if (!own) return "";
+    const std::string loss =
+        own->worst_loss ? ", and it loses on " + job_name(cases_, verdict_, *own->worst_loss) : "";
+    return fmt::format(" In the single jobs it is at {}{}.", range_text(*own), loss);
   }
 
   [[nodiscard]] std::string with_change(const RunnerUp& other) const {
@@ -241,7 +250,7 @@ std::string compression_sentence(std::span<const CaseRecord> cases, const Strate
     std::vector<std::string> remarks;
     // With several jobs, all other percentages are against DDP's default with the same compressor.
     // One against the uncompressed step would be confused with them.
-    if (verdict.jobs > 1) {
+    if (verdict.has_several_jobs()) {
       phrase += " on " + job_name(cases, verdict, effect.compressed->index);
     } else {
       remarks.push_back(change_text(effect.change.value));

@@ -90,6 +90,21 @@ std::vector<GainCause> causes_of(const StepEvidence& evidence, std::size_t of, s
   return causes;
 }
 
+// The bound is a prediction. A run beats it if its real costs are below those of the profile.
+void drop_beaten_bound(const StepEvidence& evidence, JobRanking& ranking) {
+  const auto beats_bound = [&](const RankedCase& row) {
+    const bool gains_more =
+        row.change && ranking.bound_change && row.change->value < *ranking.bound_change;
+    return is_bounded(evidence.cases()[row.index]) &&
+           (row.step_ns < ranking.bound_ns || gains_more);
+  };
+  if (evidence.basis() == VerdictBasis::kPredicted ||
+      std::ranges::none_of(ranking.rows, beats_bound))
+    return;
+  ranking.bound_ns.reset();
+  ranking.bound_change.reset();
+}
+
 void rank_job(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRanking& ranking) {
   add_rows(evidence, rows, ranking);
   if (ranking.rows.empty()) return;
@@ -154,6 +169,13 @@ std::vector<JobRanking> empty_rankings(const StepEvidence& evidence) {
   return rankings;
 }
 
+bool is_of_skipped_job(const StepEvidence& evidence, const JobRanking& ranking) {
+  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
+    if (!is_skipped(evidence.cases(launch)[ranking.cases.front()].ratio_fit)) return false;
+  }
+  return true;
+}
+
 CaseList ranked_cases(const JobRanking& ranking) {
   CaseList cases;
   for (const RankedCase& row : ranking.rows) cases.push_back(row.index);
@@ -184,7 +206,10 @@ Ordering row_ordering(const StepEvidence& evidence, const JobRanking& ranking,
 
 std::vector<JobRanking> rank_jobs(const StepEvidence& evidence, std::span<const CaseRow> rows) {
   std::vector<JobRanking> rankings = empty_rankings(evidence);
-  for (JobRanking& ranking : rankings) rank_job(evidence, rows, ranking);
+  for (JobRanking& ranking : rankings) {
+    rank_job(evidence, rows, ranking);
+    drop_beaten_bound(evidence, ranking);
+  }
   compare_across_compressors(evidence, rankings);
   return rankings;
 }

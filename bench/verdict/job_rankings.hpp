@@ -25,4 +25,7 @@ namespace mergewise {
 [[nodiscard]] Ordering row_ordering(const StepEvidence& evidence, const JobRanking& ranking,
                                     const RankedCase& row, const RankedCase& other);
 
+/// Returns whether no launch could give the ranking's job its ratio.
+[[nodiscard]] bool is_of_skipped_job(const StepEvidence& evidence, const JobRanking& ranking);
+
 }  // namespace mergewise

@@ -102,7 +102,7 @@ std::vector<TimeColumn> time_columns(const JobTable& table) {
     columns.push_back(
         {table.changes_header, [](const TableLine& line, Nanoseconds) { return line.change; }});
   }
-  columns.push_back({"cost of comm.", [](const TableLine& line, Nanoseconds step) {
+  columns.push_back({"added", [](const TableLine& line, Nanoseconds step) {
                        const auto& alone = line.record.compute_alone_ns;
                        return alone ? milliseconds(step - *alone) : "-";
                      }});
@@ -214,7 +214,7 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
       fmt::format(" ({}){}\n", untimed.value_or("times in ms"), actual_ratio_text(job[0], rows[0]));
   if (untimed) return title + verification_table(lines_of(job, rows)) + compute_notes(job[0]);
   const bool with_changes = std::ranges::any_of(rankings, [&](const JobRanking& ranking) {
-    return (verdict.jobs == 1 ? ranking.job_baseline : ranking.baseline).has_value();
+    return verdict.shown_baseline(ranking).has_value();
   });
   std::string notes;
   for (const JobRanking& ranking : rankings) {
@@ -233,7 +233,7 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
   } else {
     compare_with_fastest(table);
   }
-  return title + time_table(table, said) + bound_lines(job) +
+  return title + time_table(table, said) + bound_lines(cases, rankings) +
          (table.changes_header == nullptr || table.lines.empty()
               ? ""
               : optimum_line(cases, rankings[0])) +

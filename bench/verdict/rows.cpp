@@ -15,6 +15,7 @@
 #include "bench/strategies/size_search.hpp"
 #include "bench/verdict/baseline.hpp"
 #include "bench/verdict/job_rankings.hpp"
+#include "bench/verdict/stalled_steps.hpp"
 
 #include <fmt/format.h>
 
@@ -91,6 +92,21 @@ bool extends_published_rule(const CaseRecord& record) {
          record.options.values().at("max_groups") > OptionValue(std::int64_t{2});
 }
 
+// `shown` are the case's options as a label would have them.
+Options options_beyond_label(const CaseRecord& record, const CaseRow& row, Options shown) {
+  const bool is_built_in = std::ranges::count(strategy_ids(), record.strategy) > 0;
+  if (!is_built_in || row.replaces_built_in) return {};
+  const Options defaults = resolve(make_strategy(record.strategy)->options(), {});
+  const Options named = record.named_options.value_or(record.options);
+  for (const auto& [name, value] : std::map(shown.values())) {
+    const bool is_default = defaults.contains(name) && defaults.values().at(name) == value;
+    // A label shows every type of the weights but fp32.
+    const bool is_in_label = row.swept.contains(name) || name == detail::kParamDtype;
+    if (!named.contains(name) || is_default || is_in_label) shown.erase(name);
+  }
+  return shown;
+}
+
 // The cases are those of one job and compressor.
 void add_labels(std::span<const CaseRecord> set, std::span<CaseRow> rows) {
   std::vector<Options> shown;
@@ -122,6 +138,7 @@ void add_labels(std::span<const CaseRecord> set, std::span<CaseRow> rows) {
     for (const auto& [name, value] : row.swept.values())
       row.label += " " + name + "=" + option_text(name, value);
     if (extends_published_rule(set[i])) row.label += " (extended)";
+    row.beyond_label = options_beyond_label(set[i], row, shown[i]);
   }
 }
 
@@ -145,6 +162,9 @@ void add_swept_compressors(std::span<const CaseRecord> cases, std::span<CaseRow>
     const ChoiceConfig& own = by_label.at(cases[i].compressor);
     const Options swept = differing_options(own.options, by_id[own.id]);
     for (const auto& [name, value] : swept.values()) rows[i].swept.set(name, value);
+    if (!own.options.contains("density")) continue;
+    const double density = own.options.number("density");
+    if (density == stored_options(own.id, {}).number("density")) rows[i].default_density = density;
   }
 }
 
@@ -160,10 +180,13 @@ std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis)
   return parts->hidden_ns / parts->busy_ns;
 }
 
-std::optional<double> slowdown_share(const CaseRecord& record) {
-  if (!is_timed(record) || sends_nothing(record.flags) || !record.tax_ns ||
-      !(record.compute_alone_ns > 0))
-    return std::nullopt;
+std::optional<double> slowdown_share(const CaseRecord& record, VerdictBasis basis) {
+  if (!(record.compute_alone_ns > 0)) return std::nullopt;
+  if (basis == VerdictBasis::kPredicted) {
+    if (record.predicted.comm_busy_ns <= 0) return std::nullopt;
+    return record.predicted.slowdown_ns / record.compute_alone_ns.value();
+  }
+  if (!is_timed(record) || sends_nothing(record.flags) || !record.tax_ns) return std::nullopt;
   return *record.tax_ns / record.compute_alone_ns.value();
 }
 
@@ -227,7 +250,11 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   row.time_scale = mean_factor(scaled, evidence.launches());
   row.hidden = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return hidden_share(record, evidence.basis()); });
-  row.compute_slowdown = evidence.mean_of({index}, slowdown_share);
+  row.compute_slowdown = evidence.mean_of(
+      {index}, [&](const CaseRecord& record) { return slowdown_share(record, evidence.basis()); });
+  row.compute_alone_ns = evidence.mean_of({index}, std::mem_fn(&CaseRecord::compute_alone_ns));
+  row.comm_ratio = evidence.mean_of({index}, std::mem_fn(&CaseRecord::comm_ratio));
+  if (stalling_of(evidence, index)) add_if_new(row.flags, std::string(kStalledStepsFlag));
   row.half_weights = gathers_16_bit_weights(evidence.cases()[index]);
   row.missed_ratio = missed_ratio(evidence, index);
   return row;

@@ -84,12 +84,14 @@ std::vector<std::string> common_flags(const StrategyVerdict& verdict) {
 }
 
 std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  const bool has_baseline = verdict.rankings.front().job_baseline.has_value();
+  const std::size_t leader = verdict.headlines[0].leaders[0];
+  const JobRanking& measured = verdict.ranking_of(leader);
+  const bool has_baseline = measured.job_baseline.has_value();
   const std::vector<std::string> common = common_flags(verdict);
   std::vector<std::vector<std::string>> lines;
   for (const JobRanking& ranking : verdict.rankings) {
     for (const std::size_t index : cases_in_table_order(ranking)) {
-      if (is_swept(cases[index])) continue;
+      if (is_swept(cases[index]) || ranking.job != measured.job) continue;
       const CaseRow& row = verdict.rows[index];
       std::vector<std::string> remarks = row.flags;
       for (const std::string& flag : common) std::erase(remarks, flag);
@@ -102,8 +104,8 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
                        join(remarks)});
     }
   }
-  return wrapped_line(setting_label(cases.front()) + " (times in ms)" +
-                      actual_ratio_text(cases.front(), verdict.rows.front())) +
+  return wrapped_line(setting_label(cases[leader]) + " (times in ms)" +
+                      actual_ratio_text(cases[leader], verdict.rows[leader])) +
          format_table({"strategy", "compressor", "step [95 %]",
                        has_baseline ? "vs DDP [95 %]" : "over fastest", "hidden", "remarks"},
                       lines, 2, LastColumn::kRemarks) +
@@ -121,8 +123,8 @@ std::string run_summary(std::span<const CaseRecord> cases, const StrategyVerdict
   const char* legend =
       verdict.headlines.empty()
           ? ""
-          : "cost of comm.: the step time minus the time of a step without communication.\n\n";
-  return (verdict.jobs == 1 ? legend : tables_of_several_jobs(cases, verdict)) +
+          : "added: the step time minus the time of a step without communication.\n\n";
+  return (verdict.has_several_jobs() ? tables_of_several_jobs(cases, verdict) : legend) +
          as_line(headlines_text(cases, verdict) + fit_to_terminal(as_line(noise)));
 }
 
@@ -130,8 +132,8 @@ std::string pooled_summary(std::span<const CaseRecord> cases, const StrategyVerd
   if (verdict.headlines.empty()) return "";
   return wrapped_line(fmt::format("{} launches together. The intervals are those between them.",
                                   verdict.launches)) +
-         (verdict.jobs == 1 ? pooled_job_table(cases, verdict)
-                            : tables_of_several_jobs(cases, verdict)) +
+         (verdict.has_several_jobs() ? tables_of_several_jobs(cases, verdict)
+                                     : pooled_job_table(cases, verdict)) +
          as_line(headlines_text(cases, verdict));
 }
 

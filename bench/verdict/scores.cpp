@@ -2,6 +2,7 @@
 #include "bench/verdict/scores.hpp"
 
 #include "bench/result/memory_flags.hpp"
+#include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/places.hpp"
 
 #include <algorithm>
@@ -156,7 +157,8 @@ std::vector<Scores> score_strategies(const StepEvidence& evidence, const Strateg
     if (const auto ratio = requested_ratio(first.ratio_fit)) by_ratio[*ratio].push_back(k);
   }
   std::vector<Scores> found;
-  if (all.size() < 2) return found;
+  const auto is_measured = [&](std::size_t k) { return !is_of_skipped_job(evidence, rankings[k]); };
+  if (std::ranges::count_if(all, is_measured) < 2) return found;
   if (auto scores = scores_over(evidence, verdict, all, std::nullopt))
     found.push_back(std::move(*scores));
   for (const auto& [ratio, candidates] : by_ratio) {

@@ -11,14 +11,20 @@
 namespace mergewise {
 namespace {
 
+using ColumnsOfRankings = std::vector<std::optional<std::size_t>>;  // A skipped job has none.
+
 // Returns the column of each ranking, and names the columns. A ratio of compressed gradients makes
 // a job for each compressor, and those share a column.
-std::vector<std::size_t> add_columns(StepMatrix& matrix, std::span<const CaseRecord> cases,
-                                     const StrategyVerdict& verdict) {
+ColumnsOfRankings add_columns(StepMatrix& matrix, std::span<const CaseRecord> cases,
+                              const StrategyVerdict& verdict) {
   std::map<std::pair<std::string, std::string>, int> namesakes;
   std::map<std::pair<std::string, int>, std::size_t> known;
-  std::vector<std::size_t> columns;
+  ColumnsOfRankings columns;
   for (const JobRanking& ranking : verdict.rankings) {
+    if (is_skipped(cases[ranking.cases.front()].ratio_fit)) {
+      columns.emplace_back();
+      continue;
+    }
     const std::string name = job_name(cases, verdict, ranking.cases.front());
     const int number = namesakes[{name, ranking.compressor}]++;
     const auto [entry, is_new] = known.try_emplace({name, number}, matrix.columns.size());
@@ -50,6 +56,35 @@ StepMatrix::Line& line_of(StepMatrix& matrix, const std::string& label,
   return matrix.lines.back();
 }
 
+// A ratio of compressed gradients gives each compressor its own jobs, and so its own references.
+void add_references(StepMatrix& matrix, const StrategyVerdict& verdict,
+                    const ColumnsOfRankings& columns, const std::string& compressor) {
+  const auto shares_a_job = [&](const std::string& earlier) {
+    return std::ranges::any_of(verdict.rankings, [&](const JobRanking& own) {
+      return own.compressor == compressor &&
+             std::ranges::any_of(verdict.rankings, [&](const JobRanking& other) {
+               return other.compressor == earlier && other.job == own.job;
+             });
+    });
+  };
+  if (matrix.references.empty() || !shares_a_job(matrix.references.back().compressors.front())) {
+    StepMatrix::References& added = matrix.references.emplace_back();
+    added.compute_alone_ns.resize(matrix.columns.size());
+    added.ratios.resize(matrix.columns.size());
+  }
+  StepMatrix::References& references = matrix.references.back();
+  references.compressors.push_back(compressor);
+  for (std::size_t k = 0; k < verdict.rankings.size(); ++k) {
+    if (verdict.rankings[k].compressor != compressor || !columns[k]) continue;
+    auto& alone = references.compute_alone_ns[*columns[k]];
+    auto& ratio = references.ratios[*columns[k]];
+    for (const std::size_t index : cases_in_table_order(verdict.rankings[k])) {
+      if (!alone) alone = verdict.rows[index].compute_alone_ns;
+      if (!ratio) ratio = verdict.rows[index].comm_ratio;
+    }
+  }
+}
+
 }  // namespace
 
 bool has_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
@@ -57,23 +92,28 @@ bool has_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& v
   for (std::size_t i = 0; i < cases.size(); ++i) {
     if (verdict.rows[i].hidden) models.insert(cases[i].workload);
   }
-  return verdict.basis != VerdictBasis::kPredicted && models.size() > 1;
+  if (models.size() < 2) return false;
+  if (verdict.basis != VerdictBasis::kPredicted) return true;
+  const bool predicts_a_run =
+      std::ranges::count(cases, kLinkOfARun, &CaseRecord::cluster) == std::ssize(cases);
+  return predicts_a_run && step_matrix(cases, verdict).columns.size() == models.size();
 }
 
 StepMatrix step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   StepMatrix matrix;
-  const std::vector<std::size_t> columns = add_columns(matrix, cases, verdict);
+  const ColumnsOfRankings columns = add_columns(matrix, cases, verdict);
   for (const std::string& compressor : compressors_in_order(verdict)) {
     if (const Scores* scores = verdict.overall_scores(compressor)) {
       for (const ScoredStrategy& row : scores->rows) line_of(matrix, row.label, compressor);
     }
     for (std::size_t k = 0; k < verdict.rankings.size(); ++k) {
-      if (verdict.rankings[k].compressor != compressor) continue;
+      if (verdict.rankings[k].compressor != compressor || !columns[k]) continue;
       for (const std::size_t index : cases_in_table_order(verdict.rankings[k])) {
         if (is_swept(cases[index])) continue;
-        line_of(matrix, verdict.rows[index].label, compressor).cases[columns[k]] = index;
+        line_of(matrix, verdict.rows[index].label, compressor).cases[*columns[k]] = index;
       }
     }
+    add_references(matrix, verdict, columns, compressor);
   }
   return matrix;
 }

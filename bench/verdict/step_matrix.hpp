@@ -19,11 +19,21 @@ struct StepMatrix {
     std::string compressor;
     std::vector<std::optional<std::size_t>> cases;  ///< by column; nothing if the job lacks it
   };
-  std::vector<std::string> columns;  ///< the names of the jobs
-  std::vector<Line> lines;           ///< by compressor, and then in the order of their scores
+  /// What the steps of some jobs can be read against. Both vectors are by column.
+  struct References {
+    std::vector<std::string> compressors;  ///< those that share these jobs, in the lines' order
+    std::vector<std::optional<Nanoseconds>> compute_alone_ns;
+    std::vector<std::optional<double>> ratios;
+  };
+  std::vector<std::string> columns;    ///< the names of the jobs
+  std::vector<Line> lines;             ///< by compressor, and then in the order of their scores
+  std::vector<References> references;  ///< Each follows the lines of its last compressor.
 };
 
-/// Returns whether the cases were measured on several models, and have hidden shares.
+inline constexpr const char* kComputeAloneLabel = "no communication";
+
+/// Returns whether the cases have hidden shares on several models. A prediction must be that of a
+/// run, with one job for each model.
 [[nodiscard]] bool has_step_matrix(std::span<const CaseRecord> cases,
                                    const StrategyVerdict& verdict);
 

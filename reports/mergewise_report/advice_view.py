@@ -85,7 +85,7 @@ def strategy_steps(job: Job | None) -> list[Step]:
 
 def _hidden(case: Case) -> str:
     hidden = case.row.hidden
-    return "" if hidden is None else f"hides {100 * hidden:.0f} %{slowdown_remark(case.row.compute_slowdown)}"
+    return "" if hidden is None else f"hides {100 * hidden:.0f} %{slowdown_remark(hidden, case.row.compute_slowdown)}"
 
 
 def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:
@@ -100,7 +100,7 @@ def _of_case(case: Case, name: str) -> Step:
         hidden = case.row.hidden
         remark = "measured" + ", unsure" * bool(case.distrust)
         if hidden is not None:
-            remark += f"; communication {percent(hidden)} hidden{slowdown_remark(case.row.compute_slowdown)}"
+            remark += f"; communication {percent(hidden)} hidden{slowdown_remark(hidden, case.row.compute_slowdown)}"
         return Step(name, remark, spans)
     return Step(name, _predicted(case.fits), case.predicted_spans)
 

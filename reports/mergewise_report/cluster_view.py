@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass, replace
 
-from mergewise_report.matrix_view import Cell, Line, changed_cell
+from mergewise_report.matrix_view import Cell, Line, changed_cell, line_tag, options_notes
 from mergewise_report.result_types import DEFAULT_NAME, Case, Result
 from mergewise_report.rows import ratio_text
 from mergewise_report.verdict import Change, ChangePair, ClusterEntry, ClusterRanking, EntryGroup
@@ -18,6 +18,7 @@ class ClusterTable:
     jobs: list[tuple[str, str]]  # Each has its model, and its batch and ratio.
     lines: list[Line]
     has_16_bit_fsdp: bool
+    notes: list[str]
 
 
 def cluster_tables(result: Result) -> list[ClusterTable]:
@@ -27,6 +28,7 @@ def cluster_tables(result: Result) -> list[ClusterTable]:
             jobs=[_job(result.cases[index]) for index in ranking.baselines],
             lines=[line for group in ranking.groups for line in _lines(group, ranking, result)],
             has_16_bit_fsdp=any(_is_16_bit_fsdp(result.cases[entry.cases[0]]) for entry in ranking.rows),
+            notes=options_notes(result.cases[entry.cases[0]] for entry in ranking.rows),
         )
         for ranking in result.verdict.clusters
     ]
@@ -54,7 +56,7 @@ def _line(entry: ClusterEntry, ranking: ClusterRanking, example: Case) -> Line:
     return Line(
         name=(ranking.baseline_name or DEFAULT_NAME) if is_baseline else entry.label,
         place="" if entry.place is None else f"{'=' * is_shared}{entry.place}",
-        tag=_REMARKS.get(entry.kind, example.needs_remark(entry.needs)),
+        tag=_REMARKS.get(entry.kind) or line_tag(example, entry.needs),
         scores=_cells(entry.score, leads=entry.place == 1),
         cells=[cell for change in entry.changes for cell in _cells(change, leads=False)],
     )

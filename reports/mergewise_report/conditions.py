@@ -20,7 +20,13 @@ def has_simulated_compressors(result: Result) -> bool:
 
 
 def line(result: Result) -> str:
-    """Returns "" for a simulation, and for a run without times."""
+    """It ends with the densities that no label shows, which are all that a simulation gets."""
+    densities = {case.compressor: case.row.default_density for case in result.cases if case.row.default_density}
+    sentences = [f"{compressor} means density={density:g}." for compressor, density in densities.items()]
+    return " ".join(filter(None, (_real_parts(result), *sentences)))
+
+
+def _real_parts(result: Result) -> str:
     cases = [case for case in result.cases if metrics.is_timed(case)]
     if result.simulated or not cases:
         return ""

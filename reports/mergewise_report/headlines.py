@@ -3,7 +3,7 @@
 
 from dataclasses import dataclass, replace
 
-from mergewise_report import doubts, metrics, strategy_descriptions
+from mergewise_report import doubts, jobs, metrics, strategy_descriptions
 from mergewise_report.lists import listed
 from mergewise_report.results import Case, Result
 from mergewise_report.units import change_range, change_text, duration, plural
@@ -15,20 +15,24 @@ class Sentences:
     lead: str = ""
     for_ddp: str = ""
     details: str = ""
+    single_jobs: str = ""  # A mean can hide a loss, so this has the leader's changes in each job.
+    compressed: tuple[str, ...] = ()  # The page's headline has a line for each other compressor.
 
 
 def of(result: Result, headline: Headline) -> Sentences:
     if not headline.leaders:
         return Sentences()
     others = " ".join(filter(None, (_weights(result, headline), _for_ddp(result, headline))))
-    return Sentences(_lead(result, headline), others, " ".join(_details(result, headline)))
+    return Sentences(_lead(result, headline), others, " ".join(_details(result, headline)), _range(result, headline))
 
 
 def of_page(result: Result) -> Sentences:
     """Returns the page's one headline. It is empty if nothing was ranked."""
     found = [headline for headline in result.verdict.headlines if headline.leaders]
     if contested := next((headline for headline in found if headline.outcome != "alone"), None):
-        return of(result, contested)
+        rest = [own for own in found if own is not contested and own.outcome != "alone"]
+        lines = tuple(f"{_lead(result, own)} {_range(result, own)}".rstrip() for own in rest)
+        return replace(of(result, contested), compressed=lines if result.verdict.has_several_jobs else ())
     if result.verdict.has_several_jobs or not found:
         return Sentences()
     # Each compressor has one strategy, so only the compressors differ.
@@ -48,11 +52,29 @@ def _lead(result: Result, headline: Headline) -> str:
         scope.append("without compression")
     text = ", ".join(filter(None, (" ".join(scope), _standing(result, headline))))
     ranking, _ = _row(result, headline.leaders[0])
+    # An earlier build has scored a single job beside a skipped one, against the same compressor.
+    against = baseline_name(result, ranking, is_own=headline.by == "score")
     if headline.change and _baseline(result, ranking).fits:
-        text += f": {change_text(headline.change.value)} step time against {baseline_name(result, ranking)}" + _remark(
-            result, headline.change
-        )
+        text += f": {change_text(headline.change.value)} step time against {against}" + _remark(result, headline.change)
     return text[0].upper() + text[1:] + "."
+
+
+def _range(result: Result, headline: Headline) -> str:
+    scores = [one for one in result.verdict.scores if one.compressor == headline.compressor and one.comm_ratio is None]
+    if headline.by != "score" or not headline.change or not scores:
+        return ""
+    cases = next((row.cases for row in scores[0].rows if headline.leaders[0] in row.cases), ())
+    changes = {case: change for case in cases if (change := _row(result, case)[1].change)}
+    if len(changes) < 2:
+        return ""
+    values = [change.value for change in changes.values()]
+    text = f"In the single jobs, {_name(result.cases[cases[0]])} is at {change_range(min(values), max(values))}"
+    losses = [(change.value, case) for case, change in changes.items() if change.verdict == "slower"]
+    if not losses:
+        return text + "."
+    number = _row(result, max(losses)[1])[0].job
+    job = next(job for job in jobs.jobs(result) if job.number == number)
+    return f"{text}, and it is slower on {', '.join(filter(None, (job.name, job.detail)))}."
 
 
 def _details(result: Result, headline: Headline) -> list[str]:
@@ -127,9 +149,9 @@ def _with_change(result: Result, case: int, change: Change | None) -> str:
     return _name(result.cases[case]) + (f", at {change_text(change.value)}{_remark(result, change)}" if change else "")
 
 
-def baseline_name(result: Result, ranking: Ranking) -> str:
+def baseline_name(result: Result, ranking: Ranking, is_own: bool = False) -> str:
     """Names the baseline of the changes that are shown for a ranking that has one."""
-    compressor = _baseline(result, ranking).compressor
+    compressor = ranking.compressor if is_own else _baseline(result, ranking).compressor
     if compressor == "none":
         return "DDP's default" + " without compression" * (ranking.compressor != "none")
     return f"DDP's default with {compressor}"

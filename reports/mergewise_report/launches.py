@@ -10,9 +10,9 @@ from mergewise_report import metrics
 from mergewise_report.document import Node, ResultError
 from mergewise_report.older_builds.changes import LaunchJudge
 from mergewise_report.older_builds.rankings import derived_verdict
-from mergewise_report.older_builds.rows import derived_rows
 from mergewise_report.results import Case, Result, load, result_from
 from mergewise_report.rows import CaseRow
+from mergewise_report.shown_verdict import as_shown
 from mergewise_report.stored_verdict import rows_from, verdict_from
 
 SCHEMA = "mergewise/launches/1"
@@ -37,7 +37,7 @@ def result_or_launches(root: Node) -> Result:
         return result
     launches = _launches(root)
     stored, each = root.get("verdict"), [launch.cases for launch in launches]
-    rows = rows_from(stored, len(each[0])) or derived_rows(each, False)
+    rows = rows_from(stored, each, simulated=False)
     cases = tuple(map(_merged, zip(*each, strict=True), rows))
     verdict = derived_verdict(LaunchJudge(each)) if stored.is_null() else verdict_from(stored, cases, False)
     if (verdict.basis, verdict.launches) != ("launches", len(launches)):
@@ -46,7 +46,7 @@ def result_or_launches(root: Node) -> Result:
         launches[0],
         file=root.file,
         cases=cases,
-        verdict=verdict,
+        verdict=as_shown(verdict, cases),
         launches=launches,
         complete=all(launch.complete for launch in launches),
         distrust_text="",

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lays out several jobs: for each compressor, a table of strategies by jobs, sorted by their scores."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from mergewise_report import headlines, words
+from mergewise_report import headlines, strategy_descriptions, words
 from mergewise_report.jobs import Job
 from mergewise_report.lists import listed
 from mergewise_report.metrics import Row, Section
 from mergewise_report.ranking_view import shade_of
-from mergewise_report.results import Result
+from mergewise_report.results import Case, Result
 from mergewise_report.rows import ratio_text, slowdown_remark
 from mergewise_report.units import DASH, NBSP, change_range, change_text, duration, plural
 from mergewise_report.verdict import Change, Needs, Score, ScoredStrategy
@@ -36,8 +36,9 @@ class Line:
     tag: str
     scores: list[Cell]
     cells: list[Cell]
-    is_bound: bool = False
+    is_bound: bool = False  # It is no strategy, but something to read the strategies against.
     heading: str = ""  # It stands above this line, for the lines up to the next heading.
+    published: str = ""  # the name that its paper gives the strategy
 
 
 @dataclass(frozen=True)
@@ -94,9 +95,10 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
             Line(
                 examples[label].name,
                 "" if place is None else f"{'=' * (places.count(place) > 1)}{place}",
-                ", ".join(filter(None, ("tuned" * bool(example.row.tuned), example.needs_remark(needs)))),
+                line_tag(example, needs),
                 [*(_score(score, label) for score in scores), *(_figure(overall.get(label), name) for name in figures)],
                 [job_cell(section, rows.get(label)) for (_, section), rows in zip(shown, by_label, strict=False)],
+                published=strategy_descriptions.published_name(example),
             )
         )
     if any(section.ranking.bound_change is not None for _, section in own):
@@ -104,7 +106,7 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
             Line(
                 f"bound of {own[0][1].rows[0].case.bounded_messages}",
                 "",
-                "predicted",
+                "predicted" + ", and sharded plans can beat it" * any(_has_sharded_plan(section) for _, section in own),
                 [*(Cell(number(score.bound_change)) for score in scores), *(Cell("") for _ in figures)],
                 [Cell(number(section.ranking.bound_change)) for _, section in shown],
                 is_bound=True,
@@ -118,8 +120,32 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
         [(name, len(list(same))) for name, same in groupby(job.name for job, _ in shown)],
         [(job.detail, links.get(section.ranking.job, "")) for job, section in shown],
         lines if scores or shown else [],
-        [*_conditions(result, scores, figures), *_left_out(result, scores, jobs), *_missed_ratios(result, own)],
+        [
+            *_conditions(result, scores, figures),
+            *options_notes(row.case for row in examples.values()),
+            *_left_out(result, scores, jobs),
+            *_missed_ratios(result, own),
+        ],
     )
+
+
+def _has_sharded_plan(section: Section) -> bool:
+    return any(row.case.gathered_dtype for row in section.timed)
+
+
+def line_tag(case: Case, needs: Needs) -> str:
+    """Says what a strategy's name leaves out. `needs` is the most that its plans in the table need."""
+    tags = (
+        "tuned" * bool(case.row.tuned),
+        "further options" * bool(case.row.switches_text),
+        case.needs_remark(needs),
+    )
+    return ", ".join(filter(None, tags))
+
+
+def options_notes(cases: Iterable[Case]) -> list[str]:
+    """Spells out the options that the tags of a table only mention."""
+    return list(dict.fromkeys(f"{case.name} has {case.row.switches_text}." for case in cases if case.row.switches_text))
 
 
 def _heading(score: Score) -> str:
@@ -134,7 +160,7 @@ def _figure(row: ScoredStrategy | None, name: str) -> Cell:
     if row and name == "hidden" and row.hidden is not None:
         return Cell(
             f"{100 * row.hidden:.0f}{NBSP}%",
-            remark=slowdown_remark(row.compute_slowdown),
+            remark=slowdown_remark(row.hidden, row.compute_slowdown),
             tip="the mean share of the communication that compute hides",
         )
     if row and name == "compression" and row.compression_ns is not None:
@@ -147,7 +173,7 @@ def _conditions(result: Result, scores: Sequence[Score], figures: Sequence[str])
     notes = {
         "“Hidden” is the mean share of the communication that runs under compute.": "hidden" in figures,
         "Slower compute hides more, so a slowdown of over 2 % stands next to it.": any(
-            slowdown_remark(row.compute_slowdown) for score in scores[:1] for row in score.rows
+            slowdown_remark(row.hidden, row.compute_slowdown) for score in scores[:1] for row in score.rows
         ),
         "Slow compression hides much too, so its mean time stands next to it.": "compression" in figures,
         f"A collective has a latency of {latency}.": latency,

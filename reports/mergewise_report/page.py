@@ -160,6 +160,7 @@ def _run(whole, ident, left, errors, exported=False):
     links = {job.number: groups[key].ident for job in settings if (key := metrics.job_of(job.cases[0])) in groups}
     headline = headlines.of_page(whole)
     matrices = list(zip(matrix_view.matrices(whole, settings, links), whole.verdict.headlines))
+    named = set() if whole.verdict.clusters else {line.published for matrix, _ in matrices for line in matrix.lines}
     mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
     return RunView(
         ident=ident,
@@ -185,12 +186,12 @@ def _run(whole, ident, left, errors, exported=False):
         headline=headline,
         clusters=cluster_tables(whole),
         step_matrix=step_matrix(whole, settings, links),
-        matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)) == headline else own)
+        matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)).lead == headline.lead else own)
                   for matrix, stored in matrices],
         launches=ranking_view.launches_note(whole),
         panels=_panels(result, ident, exported),
         conditions=conditions.line(whole),
-        phrases=strategy_descriptions.explained(result) if whole.verdict.has_several_jobs or not views else [],
+        phrases=strategy_descriptions.explained(result, named) if whole.verdict.has_several_jobs or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
 

@@ -9,6 +9,7 @@ from mergewise_report import buckets, headlines, metrics, strategy_descriptions,
 from mergewise_report.figures import bars
 from mergewise_report.metrics import Row, Section
 from mergewise_report.results import Result
+from mergewise_report.shown_verdict import beats_bound
 from mergewise_report.units import DASH, change_range, change_text, duration, plural, time_unit
 from mergewise_report.verdict import Change
 
@@ -44,6 +45,7 @@ class Bound:
     change: str
     against: str  # It has the predicted step of the baseline, if the other changes are against a measured one.
     messages: str
+    is_beaten: bool  # Only plans with other collectives can do that.
 
 
 @dataclass(frozen=True)
@@ -116,6 +118,7 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
             change_text(change),
             duration(base, 4, unit) if base else "",
             section.rows[0].case.bounded_messages,
+            any(beats_bound(row, ranking) for row in ranking.rows),
         )
 
     return RankingView(
@@ -151,6 +154,7 @@ def _tags(row: Row, section: Section) -> list[str]:
     tags = {
         {"failed": "failed", "skipped": "skipped", "partial": "stopped early"}.get(case.status, ""): True,
         case.needs_remark(case.row.needs) if case.row.needs else "": True,
+        f"with {case.row.switches_text}": bool(case.row.switches_text),
         f"tuned {case.row.tuned_text}": bool(case.row.tuned),
         f"same plan as {row.same_plan_as}": bool(row.same_plan_as),
         "the plan of DDP's default": case.index == section.ranking.baseline and not case.is_default,

@@ -45,7 +45,7 @@ class Workload:
         return (
             self.name
             + (f" at ratio {self.requested_comm_ratio:g}" if self.requested_comm_ratio else "")
-            + (f" of {self.ratio_of}" if self.ratio_of else "")
+            + (f" of {self.ratio_of}" if self.ratio_of not in ("", "none") else "")
         )
 
 

@@ -11,7 +11,6 @@ from mergewise_report.older_builds.cases import completed_case
 from mergewise_report.older_builds.changes import Judge, SampleJudge, interval_verdicts
 from mergewise_report.older_builds.facts import facts_of
 from mergewise_report.older_builds.rankings import derived_verdict
-from mergewise_report.older_builds.rows import derived_rows
 from mergewise_report.predicted_parts import predicted_parts
 from mergewise_report.result_types import (
     Breakdown as Breakdown,
@@ -27,6 +26,7 @@ from mergewise_report.result_types import (
     Summary as Summary,
     Workload as Workload,
 )
+from mergewise_report.shown_verdict import as_shown
 from mergewise_report.spans import spans_from
 from mergewise_report.step_start import from_forward, rotation_of
 from mergewise_report.stored_verdict import rows_from, verdict_from
@@ -77,7 +77,7 @@ def result_from(root: Node):
     return replace(
         result,
         cases=cases,
-        verdict=_verdict(root, cases),
+        verdict=as_shown(_verdict(root, cases), cases),
         advice=_optional(root.get("advice"), lambda node: advice.advice_from(node, len(cases))),
         distrust_text=judgements.distrust_text(root),
         distrust_remedy=judgements.distrust_remedy(root),
@@ -96,9 +96,12 @@ def _verdict(root: Node, cases: tuple[Case, ...]) -> Verdict:
 
 def _with_rows(result: Result, root: Node) -> tuple[Case, ...]:
     cases, comparisons = list(result.cases), root.get("comparisons")
-    rows = rows_from(root.get("verdict"), len(cases)) or derived_rows([cases], result.simulated)
+    rows = rows_from(root.get("verdict"), [cases], result.simulated)
     verdicts = interval_verdicts(cases) if comparisons.is_null() else judgements.verdicts(comparisons, len(cases))
-    return tuple(replace(c, row=rows[index], index=index, verdicts=verdicts[index]) for index, c in enumerate(cases))
+    return tuple(
+        replace(case, row=row, flags=tuple(dict.fromkeys(case.flags + row.flags)), index=index, verdicts=verdicts[index])
+        for index, (case, row) in enumerate(zip(cases, rows, strict=True))
+    )
 
 
 def _case(node):

@@ -13,6 +13,7 @@ from mergewise_report.verdict import Needs
 
 STATUSES = ("ok", "partial", "skipped", "failed")  # Each is worse than the one before.
 _NOTABLE_SLOWDOWN = 0.02
+_LEAST_PRINTED_SHARE = 0.005
 
 
 @dataclass(frozen=True)
@@ -34,10 +35,19 @@ class CaseRow:
     missed_ratio: float | None = None  # Its job had this ratio, which is over a tenth off the requested one.
     compute_slowdown: float | None = None
     half_weights: bool = False  # It sums fp32 gradients, but gathers its weights in 16 bits.
+    beyond_label: Mapping[str, Any] = field(default_factory=dict)  # options that are not its defaults
+    default_density: float | None = None  # The compressor's label does not show it.
+    compute_alone_ns: float | None = None
+    comm_ratio: float | None = None
+
+    @property
+    def switches_text(self) -> str:
+        """The options beyond its label, but for the tuned ones."""
+        return options_text({name: value for name, value in self.beyond_label.items() if name not in self.tuned})
 
     @property
     def swept_text(self) -> str:
-        return " ".join(f"{name}={typed(value)}" for name, value in self.swept.items())
+        return options_text(self.swept)
 
     @property
     def tuned_text(self) -> str:
@@ -54,9 +64,14 @@ class CaseRow:
         return list(filter(None, (link, layers)))
 
 
-def slowdown_remark(slowdown: float | None) -> str:
+def slowdown_remark(hidden: float | None, slowdown: float | None) -> str:
     """Slower compute hides more, so this follows a hidden share. It is "" for a slowdown of up to 2 %."""
-    return f" (compute{NBSP}{percent(slowdown, signed=True)})" if slowdown and slowdown > _NOTABLE_SLOWDOWN else ""
+    is_notable = (hidden or 0) >= _LEAST_PRINTED_SHARE and (slowdown or 0) > _NOTABLE_SLOWDOWN
+    return f" (compute{NBSP}{percent(slowdown, signed=True)})" if is_notable else ""
+
+
+def options_text(options: Mapping[str, Any]) -> str:
+    return " ".join(f"{name}={typed(value)}" for name, value in options.items())
 
 
 def typed(value: object) -> str:

@@ -4,33 +4,41 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from itertools import groupby
+from itertools import groupby, zip_longest
 
-from mergewise_report import words
+from mergewise_report import strategy_descriptions, words
 from mergewise_report.jobs import Job
-from mergewise_report.matrix_view import MAX_JOBS, Cell, Line, Matrix, job_cell
+from mergewise_report.matrix_view import MAX_JOBS, Cell, Line, Matrix, job_cell, line_tag, options_notes
 from mergewise_report.metrics import Row, Section
 from mergewise_report.results import Result
-from mergewise_report.rows import slowdown_remark
+from mergewise_report.rows import ratio_text, slowdown_remark
 from mergewise_report.units import NBSP, duration
 from mergewise_report.verdict import Needs
 
+_LINK_OF_A_RUN = "emulated link"  # A prediction of a run has this `cluster`.
 _Column = list[tuple[Job, Section]]  # It has at most one section of each compressor.
 
 
 def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> Matrix | None:
-    """Returns None unless several models were measured with their overlap. `links` is as for matrices()."""
+    """Returns None unless several models have hidden shares. A prediction must be that of a run.
+
+    `links` is as for matrices().
+    """
     models = {job.name for job in jobs if any(row.case.row.hidden is not None for row in job.timed)}
     columns = _columns(jobs)
-    if result.simulated or len(models) < 2 or len(columns) > MAX_JOBS:
+    predicts_a_run = len(columns) == len(models) and all(case.cluster == _LINK_OF_A_RUN for case in result.cases)
+    if len(models) < 2 or len(columns) > MAX_JOBS or (result.simulated and not predicts_a_run):
         return None
     compressors = [headline.compressor for headline in result.verdict.headlines]
     lines = []
-    for compressor in compressors:
+    for compressor, following in zip_longest(compressors, compressors[1:]):
         own = _lines(result, compressor, columns)
         if own and compressors != ["none"]:
             own[0] = replace(own[0], heading=words.scope(compressor))
         lines += own
+        # A ratio of compressed gradients gives each compressor its own jobs, and so its own references.
+        if not _jobs_with(compressor, columns).keys() & _jobs_with(following, columns).keys():
+            lines += _references(compressor, columns, is_shared=any(len(job.sections) > 1 for job in jobs))
     firsts = [column[0][0] for column in columns]
     return Matrix(
         title="Step time, and hidden share of the communication",
@@ -39,7 +47,8 @@ def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -
         models=[(name, len(list(same))) for name, same in groupby(job.name for job in firsts)],
         columns=[(job.detail, links.get(job.number, "")) for job in firsts],
         lines=lines,
-        notes=["Compression counts as compute, so a slow step can hide 100 %."] if compressors != ["none"] else [],
+        notes=["Compression counts as compute, so a slow step can hide 100 %."] * (compressors != ["none"])
+        + options_notes(result.cases),
     )
 
 
@@ -53,6 +62,28 @@ def _columns(jobs: Sequence[Job]) -> list[_Column]:
             namesakes[key] += 1
             columns.setdefault((job.name, job.detail, namesakes[key]), []).append((job, section))
     return list(columns.values())
+
+
+def _jobs_with(compressor: str | None, columns: Sequence[_Column]) -> dict[int, Job]:
+    return {
+        job.number: job for column in columns for job, section in column if section.ranking.compressor == compressor
+    }
+
+
+def _references(compressor: str, columns: Sequence[_Column], is_shared: bool) -> list[Line]:
+    """Returns the step without communication and the ratio of the compressor's jobs."""
+    steps, ratios = [], []
+    for column in columns:
+        cases = [row.case for job in _jobs_with(compressor, [column]).values() for row in job.timed]
+        alone = next(filter(None, (case.row.compute_alone_ns for case in cases)), None)
+        ratio = next(filter(None, (case.row.comm_ratio for case in cases)), None)
+        steps.append(Cell(duration(alone, 4, ("ms", 1e6))) if alone else Cell())
+        ratios.append(Cell(ratio_text(ratio)) if ratio else Cell())
+    heading = "With any compressor" * is_shared
+    return [
+        Line(name="no communication", place="", tag="", scores=[], cells=steps, is_bound=True, heading=heading),
+        Line(name="ratio", place="", tag="", scores=[], cells=ratios, is_bound=True),
+    ]
 
 
 def _lines(result: Result, compressor: str, columns: Sequence[_Column]) -> list[Line]:
@@ -74,7 +105,9 @@ def _lines(result: Result, compressor: str, columns: Sequence[_Column]) -> list[
             continue
         needs = max((row.entry.needs for row in rows if row.entry), default=Needs.DDP)
         cells = [_cell(section, own.get(label)) for section, own in zip(sections, by_label, strict=True)]
-        lines.append(Line(name=rows[0].name, place="", tag=rows[0].case.needs_remark(needs), scores=[], cells=cells))
+        case = rows[0].case
+        tag, published = line_tag(case, needs), strategy_descriptions.published_name(case)
+        lines.append(Line(name=rows[0].name, place="", tag=tag, scores=[], cells=cells, published=published))
     return lines
 
 
@@ -89,5 +122,5 @@ def _cell(section: Section | None, row: Row | None) -> Cell:
         job_cell(section, row),
         text=duration(row.step_ns, 4, ("ms", 1e6)),
         beside=hidden,
-        remark=slowdown_remark(stored.compute_slowdown) if hidden else "",
+        remark=slowdown_remark(stored.hidden, stored.compute_slowdown),
     )

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from mergewise_report import metrics
 from mergewise_report.document import Node
 from mergewise_report.older_builds.needs import derived_needs
+from mergewise_report.older_builds.rows import completed_rows, derived_rows
 from mergewise_report.result_types import Case
 from mergewise_report.rows import STATUSES, CaseRow
 from mergewise_report.verdict import (
@@ -55,13 +56,16 @@ def verdict_from(node: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
     )
 
 
-def rows_from(verdict: Node, count: int) -> tuple[CaseRow, ...]:
-    """Returns the row of each of `count` cases, or () if an earlier build wrote the file."""
+def rows_from(verdict: Node, launches: Sequence[Sequence[Case]], simulated: bool) -> tuple[CaseRow, ...]:
+    """Returns the row of each case. What an earlier build has not stored follows from the cases of each launch."""
+    count = len(launches[0])
     if verdict.is_null() or (rows := verdict.get("rows")).is_null():
-        return ()
+        return derived_rows(launches, simulated)
     if len(rows.items()) != count:
         rows.fail(f"has {len(rows.items())} rows, expected one for each of the {count} cases; {_REMEDY}")
-    return tuple(map(_case_row, rows.items()))
+    stored = tuple(map(_case_row, rows.items()))
+    is_older = any(row.get("beyond_label").is_null() for row in rows.items())
+    return completed_rows(stored, launches, simulated) if is_older else stored
 
 
 def _case_row(node: Node) -> CaseRow:
@@ -82,6 +86,10 @@ def _case_row(node: Node) -> CaseRow:
         time_scale=node["time_scale"].number(),
         half_weights=node.get("half_weights").flag(),
         missed_ratio=node.get("missed_ratio").number(),
+        beyond_label={} if node.get("beyond_label").is_null() else node["beyond_label"].as_given(),
+        default_density=node.get("default_density").number(),
+        compute_alone_ns=node.get("compute_alone_ns").number(),
+        comm_ratio=node.get("comm_ratio").number(),
         compute_slowdown=node.get("compute_slowdown").number(),
     )
 

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Describes each bucketing strategy in one phrase, for the legends and rankings of a report."""
 
+from collections.abc import Collection
+
 from mergewise_report.results import Case, Result
 
 _PUBLISHED = {"wfbp": "WFBP", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp", "dear": "DeAR"}
@@ -41,17 +43,23 @@ def phrase(case: Case, result: Result) -> str:
     return DESCRIPTIONS.get(case.strategy, "")
 
 
+def published_name(case: Case) -> str:
+    """Returns the name under which the case's strategy was published, or ""."""
+    return "" if case.row.replaces_built_in else _PUBLISHED.get(case.strategy, "")
+
+
 def of_case(case: Case, result: Result) -> str:
-    """Returns the phrase with the paper's name of the strategy, which a page has nowhere else."""
-    return phrase(case, result) + (f" ({_PUBLISHED[case.strategy]})" if case.strategy in _PUBLISHED else "")
+    """Returns the phrase with the paper's name of the strategy."""
+    return phrase(case, result) + (f" ({name})" if (name := published_name(case)) else "")
 
 
-def explained(result: Result) -> list[tuple[str, str]]:
-    """Returns (name, description) for each strategy of the result. Unknown strategies are omitted."""
+def explained(result: Result, named: Collection[str] = ()) -> list[tuple[str, str]]:
+    """Returns (name, description) for each known strategy. `named` are the papers' names that the page already has."""
     phrases: dict[str, str] = {}
     for case in result.cases:
         name = case.name if case.is_default else case.strategy
         is_unplanned = not case.row.buckets
-        if (text := of_case(case, result)) and not (is_unplanned and name in phrases):
+        text = phrase(case, result) if published_name(case) in named else of_case(case, result)
+        if text and not (is_unplanned and name in phrases):
             phrases[name] = text
     return list(phrases.items())

@@ -67,7 +67,7 @@ def _ranking_row(row, unit, common, section):
         median=in_unit(summary.median_ns if summary else None, unit),
         interval=_interval(summary, unit) if known else DASH,
         cost=in_unit(_cost(case, summary, simulated), unit),
-        hidden=percent(case.row.hidden) + slowdown_remark(case.row.compute_slowdown),
+        hidden=percent(case.row.hidden) + slowdown_remark(case.row.hidden, case.row.compute_slowdown),
         predicted=in_unit(case.predicted_ns, unit),
         error=percent(error, signed=True),
         error_is_large=error is not None and abs(error) > metrics.PREDICTION_BAND,

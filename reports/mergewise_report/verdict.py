@@ -186,10 +186,12 @@ class Verdict:
     scores: tuple[Score, ...]
     headlines: tuple[Headline, ...]
     clusters: tuple[ClusterRanking, ...] = ()
+    skipped_jobs: tuple[int, ...] = ()  # They cannot reach their ratios.
 
     @cached_property
     def has_several_jobs(self) -> bool:
-        return len({ranking.job for ranking in self.rankings}) > 1
+        """A skipped job has no figures, so a single job beside it is shown like a single job alone."""
+        return len({ranking.job for ranking in self.rankings}.difference(self.skipped_jobs)) > 1
 
     def shown_baseline(self, ranking: Ranking) -> int | None:
         return ranking.baseline if self.has_several_jobs else ranking.job_baseline

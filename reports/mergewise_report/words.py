@@ -22,6 +22,10 @@ FLAGS = {
     "machine_bound": "machine-bound",
     "unstable": "warm-up never settled",
     "drift": "time drifted",
+    "stalled_steps": "some steps stalled",
+    "untypical_timeline": "its hidden share is from an untypical step",
+    "other_link_costs": "its plan assumes other costs of collectives",
+    "other_compressor_costs": "its plan assumes other compressor costs",
     "few_samples": "few samples",
     "sends_more": "sends more than no compression",
     "compression_modelled": "compression costs are modeled",
@@ -116,6 +120,8 @@ def _about_plan(case):
         found.append("DDP follows it only with the experimental call mergewise.defer_updates, which can clip")
     elif case.row.needs == Needs.OTHER_RUNTIME:
         found.append("not for DDP: it needs another runtime, which can clip by the global norm")
+    if case.row.switches_text:
+        found.append(f"with {case.row.switches_text}")
     if case.row.tuned:
         found.append(f"tuned {case.row.tuned_text}")
     if case.strategy == "horovod":
@@ -316,6 +322,28 @@ def _flag_banners(result):
              if any(c.link and c.link.overrun_ns is not None for c in result.cases) else
              "The time differs from the prediction by more than 5 %, although the link was emulated. ")
             + "These cases measured this machine, not the link.",
+        ),
+        "stalled_steps": (
+            "Some steps stalled",
+            "The mean step is at least 10 % longer than the median shown. Look for lost packets or a busy host.",
+        ),
+        "untypical_timeline": (
+            "A hidden share may be off",
+            "It comes from the steps that were recorded for the timeline, and none of those was as long as the timed ones.",
+        ),
+        "other_link_costs": (
+            "Plans assume other costs of collectives",
+            "The collectives took far more or far less time than their stored costs say. To plan for this link, "
+            "measure its costs again.",
+        ),
+        "other_compressor_costs": (
+            "Plans assume other compressor costs",
+            "The compressor took at least twice or at most half the time that its given costs say, so other buckets may "
+            "be faster.",
+        ),
+        "search_cut_short": (
+            "A search for the buckets ended early",
+            "It may have missed better ones. A large --budget gives it more time.",
         ),
         "drift": ("Time drifted", "The step time rose or fell during the measurement, by more than its noise explains."),
         "unstable": (

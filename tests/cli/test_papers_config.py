@@ -49,6 +49,8 @@ def test_the_page_and_the_markdown_have_one_table_of_steps_and_hidden_shares(pro
     assert len(cases.splitlines()) == 2 + 12
     head, _, *lines = ([cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines())
     assert head == ["strategy", "compressor", "small", "other"]
+    *lines, alone, ratios = lines
+    assert (alone[:2], ratios[:2]) == (["no communication", ""], ["ratio", ""])
     cells = {(line[0], line[1], model): cell for line in lines for model, cell in zip(head[2:], line[2:], strict=True)}
     assert len(cells) == 12
     for case, row in zip(result["cases"], result["verdict"]["rows"], strict=True):

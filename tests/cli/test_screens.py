@@ -91,9 +91,12 @@ def test_launches_print_one_line_each_and_make_one_page(program: Any, make_confi
     assert done.returncode == 0, done.stderr
     assert re.findall(r"(?m)^launch \d of 2: (.*)", done.stderr) == [f"{out}/launch-{n}/result.json" for n in (1, 2)]
     assert done.stdout.count("Device: ") == 1
-    assert list(out.rglob("*.html")) == [out / "report.html"]
+    assert "<svg" in (out / "report.html").read_text()
+    for launch in (1, 2):
+        page = (out / f"launch-{launch}/report.html").read_text()
+        assert 'href="../report.html"' in page and len(page) < 1000
     assert program.run("report", out / "launch-2").returncode == 0
-    assert (out / "launch-2/report.html").is_file()
+    assert "<svg" in (out / "launch-2/report.html").read_text()
 
 
 def test_a_headline_admits_the_gain_of_defer_updates(program: Any, tmp_path: Path) -> None:

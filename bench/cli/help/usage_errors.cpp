@@ -122,8 +122,12 @@ std::string unknown_command(const CLI::App& app, std::span<const std::string> wo
     return unknown_command(*below, words.subspan(1));
   std::vector<std::string> meant;
   if (app.get_parent() == nullptr) meant = with_meant_command(app, words);
-  if (meant.empty())
-    return words[0].starts_with('-') ? "" : unknown_name("command", words[0], names);
+  if (meant.empty()) {
+    if (words[0].starts_with('-')) return "";
+    const std::string hint = command_hint(words[0], names);
+    return fmt::format("unknown command '{}'{} Valid: {}", excerpt(words[0]),
+                       hint.empty() ? "." : hint, join(names));
+  }
   for (std::string& word : meant) word = shell_word(excerpt(word));
   return fmt::format("unknown command '{}', did you mean `mergewise {}`?", excerpt(words[0]),
                      join(meant, " "));

@@ -144,7 +144,7 @@ SimulateConfig config_with_flags(const std::string& name, const JobFlags& flags,
                                                      : load_simulate_config(found.file, words);
   const Node root = config.root.value();
   std::vector<std::string> also_read;
-  if (config.ranks_clusters || selection.narrows()) {
+  if (config.ranks_clusters || config.link || selection.narrows()) {
     use_strategies_by_compressor(config, words);
     also_read = {"strategies_by_compressor"};
   }

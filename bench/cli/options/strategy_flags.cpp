@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/cli/options/strategy_flags.hpp"
 
+#include "bench/core/compressor_spec.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
@@ -78,6 +79,12 @@ bool use_option(std::vector<ChoiceConfig>& strategies, const std::string& name,
       names.insert(spec.name);
       if (spec.name == name) owners.push_back(id);
     }
+  }
+  for (const std::string& id : owners.empty() ? compressor_ids() : std::vector<std::string>()) {
+    if (std::ranges::count(compressor_options(id), name, &OptionSpec::name) == 0) continue;
+    throw InputError(fmt::format(
+        "'{0}' belongs to a compressor, and not to a strategy: write --compressor {1},{0}={2}",
+        name, id, name == "density" ? "0.01" : "VALUE"));
   }
   if (owners.empty())
     throw InputError(unknown_name("option", name, std::vector(names.begin(), names.end())));

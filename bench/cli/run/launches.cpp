@@ -7,6 +7,7 @@
 #include "bench/core/text.hpp"
 #include "bench/measure/session/result_text.hpp"
 #include "bench/measure/terminal/run_conditions.hpp"
+#include "bench/result/report_page.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_directory.hpp"
 #include "bench/screen/measured_screen.hpp"
@@ -68,6 +69,22 @@ void write_pooled(const ResultDirectory& directory,
   if (output.report) write_report_page(file, output.format);
 }
 
+// Scripts upload or open a page in each launch's directory, and a whole one takes seconds to draw.
+void link_to_pooled_page(const std::filesystem::path& pooled,
+                         const std::vector<std::filesystem::path>& results) {
+  constexpr const char* kPage = R"(<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<title>One launch of a Mergewise run</title>
+<p>This launch is part of <a href="../report.html">the report of all launches</a>.
+For a report of this launch alone, run <code>mergewise report</code> on its directory.</p>
+</html>
+)";
+  if (!std::filesystem::exists(report_file(pooled))) return;
+  for (const std::filesystem::path& result : results)
+    write_file(report_file(pooled.parent_path() / result), kPage);
+}
+
 // Returns the results of all directories launch-N, sorted by N.
 std::vector<std::filesystem::path> launches_in(const std::filesystem::path& directory) {
   std::map<std::pair<int, std::string>, std::filesystem::path> found;
@@ -121,6 +138,7 @@ ExitCode run_launches(int launches, const std::filesystem::path& out, const Laun
   }
   if (output.format == "table") fmt::print("\n");
   write_pooled(claimed, results, output, false);
+  if (output.report) link_to_pooled_page(claimed.file("launches"), results);
   return worst;
 }
 

@@ -46,7 +46,8 @@ JobOwner owner_of_stored(const std::string& name) {
 
 std::optional<ScreenAdvice> asked_advice(const Result& result, bool names_framework,
                                          JobOwner owner) {
-  const bool is_asked = names_framework || (owner == JobOwner::kUser && result.verdict.jobs == 1);
+  const bool is_asked =
+      names_framework || (owner == JobOwner::kUser && !result.verdict.has_several_jobs());
   if (!is_asked || result.advice->is_null()) return std::nullopt;
   std::optional<ScreenAdvice> advice = screen_advice(*result.advice);
   if (!advice && names_framework) advice = {.sentence = result.advice->at("headline")};

@@ -4,6 +4,7 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/ratio_option.hpp"
+#include "bench/cli/run/run_notes.hpp"
 #include "bench/cli/run/run_source.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
@@ -12,7 +13,6 @@
 #include "bench/measure/repeat/stored_run.hpp"
 #include "bench/measure/repeat/workload_sources.hpp"
 #include "bench/result/output_checks.hpp"
-#include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
@@ -59,7 +59,7 @@ std::vector<std::string> choose_device(const RunArguments& arguments, const Rank
       config.link && (counts_gpus ? all_ranks(arguments, identity, true)
                                   : arguments.rank.ranks.value_or(identity.size)) > 1;
   if (!to_gpus || (is_gpu(config.device) && !drops_link)) {
-    if (source.takes_all_ranks)
+    if (source.takes_all_ranks || (source.lacks_ranks && !is_alone(identity)))
       config.ranks = {all_ranks(arguments, identity, is_gpu(config.device))};
     return {};
   }
@@ -267,15 +267,13 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
   // A missing device gives one message here, and no rank waits for another.
   check_device_rules(config);
   arguments.dry_run ? check_overrides(config) : check_backend(config);
-  // The result says this too, but only after the whole run.
-  if ((source.takes_all_ranks || is_gpu(arguments.device)) && max_ranks(config) == 1 &&
-      !config.link)
-    note({kOneRankText});
+  note(one_rank_notes(arguments, source));
   if (!arguments.dry_run || !is_gpu(config.device)) note(fit_to_gpus(arguments, source));
   if (!source.stored) note(accelerator_notes(config.compute.accelerator));
   auto workloads = loaded_workloads(arguments, source);
   check_device_rules(config);  // Profiles may have brought compressors.
   if (logs && !source.stored) print_workload_notes(config, workloads);
+  if (!source.stored) note(unusual_case_notes(arguments, config, workloads));
   if (arguments.launches > 1 && !is_alone(identity) && !local_launch()) {
     throw InputError(
         "--launches starts the ranks anew each time: leave it out under a launcher, and pool the "

@@ -111,6 +111,8 @@ RunSource from_file(const RunArguments& arguments) {
                             arguments.link);
     source.config.link = {link->a_us, link->gbps};
   }
+  const bool emulates_ranks = source.config.link && source.config.link->ranks > 0;
+  source.lacks_ranks = !root.find("ranks") && !emulates_ranks;
   use_ratios_in_config(source.config.workloads, arguments.ratios, root);
   use_models(arguments, source);
   return source;
@@ -169,7 +171,7 @@ RunSource source_of(const RunArguments& arguments) {
   }
   if (!arguments.rank.swept.empty()) {
     config.ranks = arguments.rank.swept;
-    source.takes_all_ranks = false;
+    source.takes_all_ranks = source.lacks_ranks = false;
   }
   if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
   if (!arguments.compressors.empty())

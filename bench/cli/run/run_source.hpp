@@ -19,6 +19,8 @@ struct RunSource {
   std::optional<StoredRun> stored{};
   JobOwner owner = JobOwner::kUser;
   bool names_nvtx = false;
+  /// The file leaves `ranks` out, and no single GPU emulates them. It then takes a launcher's.
+  bool lacks_ranks = false;
 };
 
 /// Applies all flags but those for the device and a single number of ranks. Throws InputError.

@@ -136,8 +136,15 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
   const auto starts = [&](bool new_ranks) {
     return from_rank0(testbed.control, int{budget.start_set(new_ranks)}) != 0;
   };
+  const auto open_cases = [&](auto first) {
+    std::size_t count = 0;
+    for (; first != sets.end(); ++first)
+      count += first->plan_count() * (1 + config.nccl_sweep.size());
+    return count;
+  };
   auto set = sets.begin();
   for (; set != sets.end(); ++set) {
+    if (options.before_set) options.before_set(open_cases(set), set->title());
     const bool new_ranks = set->ranks != testbed.ranks();
     if (!starts(new_ranks)) break;
     if (new_ranks) {
@@ -163,9 +170,8 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
   for (; set != sets.end() && set->job == set[-1].job && set->ranks == set[-1].ranks; ++set)
     record_unmeasured(*set, testbed, preparer, writer);
   BudgetShortfall shortfall = budget.shortfall();
-  for (; set != sets.end(); ++set)
-    shortfall.unstarted_cases += set->plan_count() * (1 + config.nccl_sweep.size());
-  testbed.progress.end_line();
+  shortfall.unstarted_cases += open_cases(set);
+  testbed.progress.erase_line();
   return shortfall;
 }
 

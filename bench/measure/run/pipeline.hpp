@@ -20,6 +20,8 @@ struct PipelineOptions {
   CaseChoice choose{};
   std::function<void()> after_set = [] {};  ///< All ranks call it together.
   TrainingFits training_fits{};             ///< Without it, no job is too large to train.
+  /// It gets the number of unfinished cases, and the title of the set that is about to start.
+  std::function<void(std::size_t, const std::string&)> before_set{};
 };
 
 /// All ranks must call this. `writer` is null except on rank 0. Returns what the budget left

@@ -7,6 +7,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/measure/cluster_check/stragglers.hpp"
+#include "bench/measure/run/stored_costs.hpp"
 #include "bench/plan/messages.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
@@ -287,6 +288,9 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
                [](const MeasuredSpan& span) { return span.rank == 0; });
   record.clocks = clocks;
   set_flags(record, strategy.cut_short);
+  const bool has_share = !sends_nothing(record.flags) && !why_untimed(record.flags);
+  if (has_share && !measured.has_typical_timeline)
+    record.flags.emplace_back(kUntypicalTimelineFlag);
   return record;
 }
 
@@ -336,6 +340,7 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
     record.set_ratio(terms);
     if (is_compute) record.flags.emplace_back(kSendingComputesFlag);
   }
+  check_stored_costs(*this, records);
   return records;
 }
 

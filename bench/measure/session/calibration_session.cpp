@@ -368,7 +368,7 @@ void CalibrationSession::write(bool complete) {
   }
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
   if (complete && calibrated(request_, record_)) remove_backups(*older_);
-  progress_.end_line();
+  progress_.erase_line();
 }
 
 void print(const CalibrationRequest& request, const CalibrationRecord& record) {

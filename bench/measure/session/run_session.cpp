@@ -2,6 +2,7 @@
 #include "bench/measure/session/run_session.hpp"
 
 #include "bench/core/standard_output.hpp"
+#include "bench/core/text.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/measure/session/rank_session.hpp"
 #include "bench/measure/session/result_text.hpp"
@@ -179,11 +180,19 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
     if (!resumed.finished.empty()) after_set();
   });
   if (!resumed.error.empty()) return session.refuse(resumed.error);
+  const bool is_resumable = !options.model_fingerprints.empty();
+  const auto before_set = [&](std::size_t open_cases, const std::string& title) {
+    if (!is_resumable) return;
+    session.shutdown().keep_remedy(
+        fmt::format("the run lacks {}, from {} on: to finish it, add --resume to the same command",
+                    counted(static_cast<std::int64_t>(open_cases), "case"), title));
+  };
   BudgetShortfall shortfall;
   const auto measure = [&](Testbed& testbed) {
-    shortfall = measure_sets(testbed, writer.get(),
-                             {resumed.finished, earlier_fits(control, writer.get(), options),
-                              options.choose, after_set, options.advisor.training_fits});
+    shortfall =
+        measure_sets(testbed, writer.get(),
+                     {resumed.finished, earlier_fits(control, writer.get(), options),
+                      options.choose, after_set, options.advisor.training_fits, before_set});
   };
   session.measure(measure, keep_environment);
   std::string last_error;
@@ -197,7 +206,7 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
   if (!writer) return last_error.empty() ? ExitCode::kOk : ExitCode::kRunFailed;
   if (const auto code = print_conclusion(*writer, settings, options)) {
     session.disconnect();
-    warn_if_incomplete(writer->snapshot(), config, shortfall, !options.model_fingerprints.empty());
+    warn_if_incomplete(writer->snapshot(), config, shortfall, is_resumable);
     if (options.afterwards && writer->saved())
       options.afterwards(writer->file("result"), options.format);
     return *code;

@@ -41,6 +41,11 @@ void ShutdownHandler::keep_table(std::string table, int descriptor) {
   table_descriptor_ = descriptor;
 }
 
+void ShutdownHandler::keep_remedy(std::string remedy) {
+  const std::scoped_lock lock(mutex_);
+  remedy_ = std::move(remedy);
+}
+
 // Prints from another thread and bypasses stdio's locks, because a write to a pipe that nobody
 // reads blocks forever.
 void ShutdownHandler::print_table() {
@@ -62,7 +67,10 @@ void ShutdownHandler::exit_process() const {
 
 void ShutdownHandler::stop(const std::string& message) {
   if (rank_ != 0) exit_process();
-  shut_down({.message = message});
+  std::unique_lock lock(mutex_);
+  const std::string remedy = remedy_;
+  lock.unlock();
+  shut_down({.message = message}, remedy);
 }
 
 void ShutdownHandler::stop_together(ControlPlane& control) {
@@ -77,7 +85,7 @@ void ShutdownHandler::fail(const RankFailure& failure) {
   shut_down(failure);
 }
 
-void ShutdownHandler::shut_down(const RankFailure& failure) {
+void ShutdownHandler::shut_down(const RankFailure& failure, const std::string& remedy) {
   if (ended_.exchange(true)) {
     for (;;) pause();
   }
@@ -87,7 +95,10 @@ void ShutdownHandler::shut_down(const RankFailure& failure) {
   if (writer == nullptr && std::filesystem::last_write_time(result_, ignored) > started_) {
     kept = "; what was measured is in " + result_.string();
   }
+  if (!remedy.empty() && writer != nullptr && writer->saved()) kept += "; " + remedy;
   if (should_report(failure)) {
+    // The progress line, and the terminal's ^C behind it, would begin the table's first line.
+    if (isatty(STDERR_FILENO) != 0) std::fputs("\r\x1b[K", stderr);
     if (rank_ == 0 || (rank_ == 1 && failure.rank_0_is_gone())) print_table();
     std::fprintf(stderr, "\nmergewise: %s%s\n", failure.message.c_str(), kept.c_str());
   }

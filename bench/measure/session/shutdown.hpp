@@ -37,6 +37,8 @@ class ShutdownHandler {
 
   /// Stores the table of finished cases. A failure prints it to `descriptor` before its message.
   void keep_table(std::string table, int descriptor);
+  /// Stores the end of the message after a stop signal, which says what is left to do.
+  void keep_remedy(std::string remedy);
 
   /// Removes the rendezvous directory of local ranks, which a killed launcher would leave behind.
   /// Call it after the rendezvous.
@@ -59,7 +61,7 @@ class ShutdownHandler {
   [[nodiscard]] bool should_report(const RankFailure& failure) const;
 
  private:
-  [[noreturn]] void shut_down(const RankFailure& failure);
+  [[noreturn]] void shut_down(const RankFailure& failure, const std::string& remedy = "");
   void print_table();
   void remove_directory() const;
   [[noreturn]] void exit_process() const;
@@ -71,7 +73,8 @@ class ShutdownHandler {
   std::atomic<ResultWriter*> writer_{nullptr};
   mutable std::mutex directory_mutex_;
   std::filesystem::path directory_;
-  std::mutex mutex_;  // guards the next two members
+  std::mutex mutex_;  // guards the next three members
+  std::string remedy_;
   std::string table_;
   int table_descriptor_ = -1;
   std::atomic<bool> ended_{false};

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -80,16 +81,24 @@ std::string ranks_and_hosts(std::span<const CaseRecord> cases) {
          (placements.empty() ? "" : " on " + join(placements, ", and later on "));
 }
 
-std::string ratio_sentence(std::span<const CaseRecord> cases, const MeasuredJobs& jobs) {
-  std::vector<double> ratios;
-  bool of_compressed = false;
-  for (const auto& [job, index] : jobs) {
-    if (const auto ratio = cases[index].comm_ratio) ratios.push_back(*ratio);
-    of_compressed = of_compressed || !counted_compressor(cases[index].ratio_fit).empty();
+std::string ratio_sentence(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::map<std::size_t, double> of_jobs;
+  std::set<std::string> counted_ones;
+  for (const JobRanking& ranking : verdict.rankings) {
+    const std::size_t first = ranking.cases.front();
+    const std::optional<double> ratio = verdict.rows[first].comm_ratio;
+    if (!ratio || !of_jobs.try_emplace(ranking.job, *ratio).second) continue;
+    const std::string compressor = counted_compressor(cases[first].ratio_fit);
+    counted_ones.insert(compressor.empty() ? "none" : compressor);
   }
-  if (ratios.empty()) return "";
-  return fmt::format(" Sending{} takes {} times as long as the backward pass.",
-                     of_compressed ? " the compressed gradients" : "", range_of_factors(ratios));
+  if (of_jobs.empty()) return "";
+  std::vector<double> ratios;
+  for (const auto& [job, ratio] : of_jobs) ratios.push_back(ratio);
+  const char* what = " the compressed gradients";
+  if (counted_ones.contains("none"))
+    what = counted_ones.size() > 1 ? " the gradients after any compression" : "";
+  return fmt::format(" Sending{} takes {} times as long as the backward pass.", what,
+                     range_of_factors(ratios));
 }
 
 std::string adaptation_sentence(const StrategyVerdict& verdict, const MeasuredJobs& jobs) {
@@ -137,8 +146,9 @@ std::string job_line(std::span<const CaseRecord> cases, const StrategyVerdict& v
       line += fmt::format(", with {} gradients", name_of(first.grad_dtype));
     line += ", with ";
   }
-  return line + ranks_and_hosts(cases) + "." + ratio_sentence(cases, jobs) +
-         adaptation_sentence(verdict, jobs) +
+  const std::string densities = densities_text(cases, verdict.rows);
+  return line + ranks_and_hosts(cases) + "." + ratio_sentence(cases, verdict) +
+         adaptation_sentence(verdict, jobs) + (densities.empty() ? "" : " " + densities) +
          (verdict.launches > 1 ? fmt::format(" These are {} launches together.", verdict.launches)
                                : "");
 }

@@ -7,6 +7,7 @@
 #include "bench/stats/time_ranges.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <map>
 
@@ -145,6 +146,55 @@ std::vector<double> last_arrivals(const std::vector<TimedIteration>& of_ranks) {
   return arrivals;
 }
 
+struct RecordedIteration {
+  Nanoseconds length_ns = 0;                       // on the slowest rank
+  std::vector<std::vector<MeasuredSpan>> spans{};  // by rank
+  std::vector<Nanoseconds> lengths_ns{};           // by rank
+};
+
+RecordedIteration recorded_iteration(const std::vector<RankStamps>& ranks, std::size_t index) {
+  const Stamp origin = ranks[0].iterations[0].begin;
+  RecordedIteration recorded;
+  std::vector<TimedIteration> of_ranks;
+  for (const RankStamps& rank : ranks) {
+    of_ranks.push_back(on_common_clock(rank, rank.iterations.at(index), origin));
+    recorded.lengths_ns.push_back(of_ranks.back().end - of_ranks.back().begin);
+  }
+  recorded.length_ns = std::ranges::max(recorded.lengths_ns);
+  const auto arrivals = last_arrivals(of_ranks);
+  for (std::size_t r = 0; r < ranks.size(); ++r)
+    recorded.spans.push_back(spans_of(ranks[r].rank, of_ranks[r], arrivals));
+  return recorded;
+}
+
+// Returns by how much a typical iteration may differ from the median of the timed steps.
+Nanoseconds tolerance(const TypicalStep& timed, const std::vector<RecordedIteration>& recorded) {
+  // A pause within this share of the communication changes the hidden share by at most 5 points.
+  constexpr double kShareOfCommunication = 0.05;
+  // Recording itself takes some time, and so does waking a thread.
+  constexpr double kShareOfStep = 0.005;
+  constexpr Nanoseconds kWakeUp = 500e3;
+  Nanoseconds busy = std::numeric_limits<double>::infinity();
+  for (const RecordedIteration& one : recorded)
+    busy = std::min(busy, length(stretches_of(one.spans[0], {"wait", "transfer"})));
+  return std::max(
+      {timed.noise_ns, kShareOfCommunication * busy, kShareOfStep * timed.median_ns, kWakeUp});
+}
+
+// Drops the iterations that are not typical, but keeps the closest. Returns whether that is
+// typical.
+bool keep_typical(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
+  const auto distance = [&](const RecordedIteration& one) {
+    return std::abs(one.length_ns - timed.median_ns);
+  };
+  const Nanoseconds allowed = tolerance(timed, recorded);
+  const Nanoseconds least = distance(*std::ranges::min_element(recorded, {}, distance));
+  std::erase_if(recorded, [&](const RecordedIteration& one) {
+    return distance(one) > std::max(allowed, least);
+  });
+  return least <= allowed;
+}
+
 constexpr std::size_t kSpanNumbers = 8;
 
 }  // namespace
@@ -196,41 +246,27 @@ RankStamps decode(std::string_view bytes) {
   return result;
 }
 
-SpanSummary summarize_spans(const std::vector<RankStamps>& ranks) {
+SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
+                            std::optional<TypicalStep> timed) {
   MERGEWISE_CHECK(!ranks.empty() && !ranks[0].iterations.empty(), "there are stamps");
-  const Stamp origin = ranks[0].iterations[0].begin;
-  const std::size_t count = ranks[0].iterations.size();
-  const std::size_t first = ranks[0].first_counted();
+  std::vector<RecordedIteration> recorded;
+  for (std::size_t k = ranks[0].first_counted(); k < ranks[0].iterations.size(); ++k)
+    recorded.push_back(recorded_iteration(ranks, k));
   SpanSummary summary;
-  std::vector<std::vector<MeasuredSpan>> spans_by_iteration;
-  for (std::size_t k = first; k < count; ++k) {
-    std::vector<TimedIteration> of_ranks;
-    double longest = 0;
-    for (const RankStamps& rank : ranks) {
-      of_ranks.push_back(on_common_clock(rank, rank.iterations.at(k), origin));
-      longest = std::max(longest, of_ranks.back().end - of_ranks.back().begin);
-    }
-    const auto arrivals = last_arrivals(of_ranks);
-    std::vector<MeasuredSpan> all;
-    for (std::size_t r = 0; r < ranks.size(); ++r) {
-      const auto spans = spans_of(ranks[r].rank, of_ranks[r], arrivals);
-      add_breakdown(summary.breakdown, spans, of_ranks[r].end - of_ranks[r].begin);
-      all.insert(all.end(), spans.begin(), spans.end());
-    }
-    spans_by_iteration.push_back(std::move(all));
-    summary.iterations_ns.push_back(longest);
+  if (timed) summary.is_typical = keep_typical(recorded, *timed);
+  for (const RecordedIteration& one : recorded) {
+    for (std::size_t r = 0; r < ranks.size(); ++r)
+      add_breakdown(summary.breakdown, one.spans[r], one.lengths_ns[r]);
+    summary.iterations_ns.push_back(one.length_ns);
   }
-  divide(summary.breakdown, static_cast<double>(summary.iterations_ns.size() * ranks.size()));
+  divide(summary.breakdown, static_cast<double>(recorded.size() * ranks.size()));
   for (const RankStamps& rank : ranks) {
     summary.breakdown.clock_error_ns =
         std::max({summary.breakdown.clock_error_ns, rank.before.error_ns, rank.after.error_ns});
   }
-  std::vector<std::size_t> by_length(summary.iterations_ns.size());
-  for (std::size_t i = 0; i < by_length.size(); ++i) by_length[i] = i;
-  std::sort(by_length.begin(), by_length.end(), [&](std::size_t a, std::size_t b) {
-    return summary.iterations_ns[a] < summary.iterations_ns[b];
-  });
-  summary.spans = std::move(spans_by_iteration[by_length[(by_length.size() - 1) / 2]]);
+  std::ranges::stable_sort(recorded, {}, &RecordedIteration::length_ns);
+  for (const std::vector<MeasuredSpan>& of_rank : recorded[(recorded.size() - 1) / 2].spans)
+    summary.spans.insert(summary.spans.end(), of_rank.begin(), of_rank.end());
   return summary;
 }
 

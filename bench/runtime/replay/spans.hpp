@@ -7,6 +7,7 @@
 #include "bench/plan/measurement.hpp"
 #include "bench/runtime/replay/replayer.hpp"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,16 +35,26 @@ struct RankStamps {
 [[nodiscard]] std::string encode(const RankStamps& stamps);
 [[nodiscard]] RankStamps decode(std::string_view bytes);
 
+/// What the timed steps were like.
+struct TypicalStep {
+  Nanoseconds median_ns = 0;
+  Nanoseconds noise_ns = 0;  ///< how far they stray from the median, apart from pauses
+};
+
+/// A pause in an iteration counts as exposed communication. So this describes only the iterations
+/// that are as long as the timed steps, or else the one that comes closest.
 struct SpanSummary {
   Breakdown breakdown;              ///< mean over ranks and iterations; observer_ns is left 0
   std::vector<MeasuredSpan> spans;  ///< of all ranks, of the iteration of median length
   std::vector<Nanoseconds> iterations_ns;  ///< per iteration the maximum over ranks
+  bool is_typical = true;
 };
 
 /// All `ranks` must have the same iterations and spans, apart from the timestamps. A collective
 /// counts as "wait" until its last rank arrives, and as "transfer" from then on. Arrivals are
-/// compared on rank 0's clock, assuming linear drift.
-[[nodiscard]] SpanSummary summarize_spans(const std::vector<RankStamps>& ranks);
+/// compared on rank 0's clock, assuming linear drift. Without `timed`, all iterations are typical.
+[[nodiscard]] SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
+                                          std::optional<TypicalStep> timed = std::nullopt);
 
 /// Returns the sum of an iteration's collectives, without the time that a rank waits for another.
 /// The last rank to arrive does not wait, and a disturbance only adds time. So each collective

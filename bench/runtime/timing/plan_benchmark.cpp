@@ -184,7 +184,8 @@ class PlanBenchmark {
     const Nanoseconds first = ranks_.run_block(alone_, 1).front();
     const bool is_a_whole_block = settings_.only_waits && first >= kLongStep && ranks_.block() == 1;
     if (is_a_whole_block) {
-      result_.compute_alone_ns = {first};
+      // A pause only lengthens such a step, so the shorter of two is right.
+      result_.compute_alone_ns = {std::min(first, ranks_.run_block(alone_, 1).front())};
       return;
     }
     if (settings_.graphs && common_ != nullptr) common_->capture(alone_);
@@ -275,13 +276,16 @@ class PlanBenchmark {
   void record_spans(std::size_t i) {
     constexpr double kSameStep = 0.005;
     const bool one_may_do = timed_[i].is_steady() && steps_beyond_one_each_ <= 0;
+    Nanoseconds for_others = 0;
+    for (std::size_t later = i + 1; later < cases_.size(); ++later)
+      for_others += closing_time(later);
     if (one_may_do) {
-      timed_[i].record_spans(1);
+      timed_[i].record_spans(1, for_others);
       const Nanoseconds difference = result_.cases[i].breakdown.value().observer_ns;
       const bool is_typical = std::abs(difference) <= kSameStep * estimate(i);
       if (is_typical || ranks_.remaining() < span_time(i)) return;
     }
-    timed_[i].record_spans(recorded_steps(i));
+    timed_[i].record_spans(recorded_steps(i), for_others);
     steps_beyond_one_each_ -= recorded_steps(i) - 1;
   }
 
@@ -293,6 +297,7 @@ class PlanBenchmark {
       result.enqueue_ns = twin->enqueue_ns;
       result.launches = twin->launches;
       result.breakdown = twin->breakdown;
+      result.has_typical_timeline = twin->has_typical_timeline;
       result.spans = twin->spans;
       return;
     }

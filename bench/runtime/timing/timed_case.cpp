@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <utility>
 
@@ -20,6 +21,15 @@ constexpr int kLaunchRounds = 2;
 // events can be recorded between the kernels.
 Nanoseconds unobserved_step(const BenchmarkCaseResult& result) {
   return result.launches ? result.launches->pieces_ns : median(result.samples_ns);
+}
+
+// The median absolute deviation ignores pauses among the timed steps.
+TypicalStep typical_step(const BenchmarkCaseResult& result) {
+  constexpr double kThreeSigmas = 3 * 1.4826;
+  const Nanoseconds middle = median(result.samples_ns);
+  std::vector<Nanoseconds> deviations;
+  for (const Nanoseconds step : result.samples_ns) deviations.push_back(std::abs(step - middle));
+  return {.median_ns = unobserved_step(result), .noise_ns = kThreeSigmas * median(deviations)};
 }
 
 }  // namespace
@@ -172,7 +182,7 @@ int TimedCase::span_steps(int recorded_steps) const {
   return recorded_steps + (counts_first ? 0 : 1);
 }
 
-void TimedCase::record_spans(int recorded_steps) {
+std::vector<RankStamps> TimedCase::record_stamps(int recorded_steps) {
   const int steps = span_steps(recorded_steps);
   begin_pass("recording the timeline", "timeline");
   ControlPlane& control = ranks_.control();
@@ -185,12 +195,31 @@ void TimedCase::record_spans(int recorded_steps) {
   for (const std::string& bytes : ranks_.exchange(replayer_ != nullptr ? encode(mine) : "")) {
     if (!bytes.empty()) all.emplace_back(decode(bytes)).counts_first = steps == recorded_steps;
   }
-  SpanSummary summary = summarize_spans(all);
-  summary.breakdown.observer_ns = median(summary.iterations_ns) - unobserved_step(result_);
-  result_.breakdown = summary.breakdown;
-  if (control.rank() != 0) return;
-  result_.spans = std::move(summary.spans);
-  result_.stamps = std::move(all);
+  return all;
+}
+
+void TimedCase::record_spans(int recorded_steps, Nanoseconds reserve_ns) {
+  constexpr int kAttempts = 3;
+  const TypicalStep timed = typical_step(result_);
+  const Nanoseconds attempt_ns = span_steps(recorded_steps) * result_.estimate_ns;
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    std::vector<RankStamps> stamps = record_stamps(recorded_steps);
+    SpanSummary summary = summarize_spans(stamps, timed);
+    summary.breakdown.observer_ns = median(summary.iterations_ns) - timed.median_ns;
+    const bool is_best =
+        attempt == 0 || summary.is_typical ||
+        std::abs(summary.breakdown.observer_ns) < std::abs(result_.breakdown.value().observer_ns);
+    if (is_best) {
+      result_.breakdown = summary.breakdown;
+      result_.has_typical_timeline = summary.is_typical;
+    }
+    if (is_best && ranks_.control().rank() == 0) {
+      result_.spans = std::move(summary.spans);
+      result_.stamps = std::move(stamps);
+    }
+    if (summary.is_typical || ranks_.interrupted() || ranks_.remaining() < attempt_ns + reserve_ns)
+      return;
+  }
 }
 
 // Once a rank cannot record, nobody tries again.

@@ -42,8 +42,9 @@ class TimedCase {
   void time_enqueueing(Nanoseconds reserve_ns);
   /// Times steps with the plan's graph and without it.
   void compare_launches();
-  /// Records the breakdown and the timeline from this many steps. It needs samples.
-  void record_spans(int recorded_steps);
+  /// Records the breakdown and the timeline from this many steps. It needs samples. If no step is
+  /// as long as those, it tries again, up to twice and while `reserve_ns` of the budget remain.
+  void record_spans(int recorded_steps, Nanoseconds reserve_ns = 0);
   /// Returns the steps that this takes. Most cases need one more, which follows a barrier.
   [[nodiscard]] int span_steps(int recorded_steps) const;
   /// Checks the breakdown against what the device itself records. `alone` is the plan of compute
@@ -64,6 +65,7 @@ class TimedCase {
   [[nodiscard]] int half_block() const { return (block() + 1) / 2; }
   void begin_pass(const char* phase, const char* range, std::function<void()> while_running = {});
   [[nodiscard]] LinkCounts link_counts() const;
+  [[nodiscard]] std::vector<RankStamps> record_stamps(int recorded_steps);
   [[nodiscard]] Nanoseconds overrun_between(const LinkCounts& before, const LinkCounts& after,
                                             std::size_t steps) const;
 

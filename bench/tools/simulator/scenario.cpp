@@ -196,7 +196,7 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
     if (record.gbps > 0) record.latency_us = scenario.network->cluster.network.alpha_ns / 1e3;
     record.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
   } else if (workload.link) {
-    record.cluster = "emulated link";
+    record.cluster = kLinkOfARun;
     record.gbps = workload.link->gbps;
     record.latency_us = workload.link->a_us;
   }

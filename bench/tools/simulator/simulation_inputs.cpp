@@ -341,7 +341,9 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
   simulation.uses_flags = config.flags.has_value();
   simulation.stated = stated_setting(config);
   check_compressors(config, simulation);
-  simulation.tries_compressors = config.own_compressors;
+  // A run that gives its compressors their own strategies compares those, and asks for no others.
+  const bool compares_compressors = config.link && !config.strategies_by_compressor.empty();
+  simulation.tries_compressors = config.own_compressors && !compares_compressors;
   if (config.link) simulation.workloads = on_link(simulation.workloads, *config.link, config.ranks);
   if (!simulation.networks.empty()) simulation.ranks = config.ranks;
   simulation.ratio_rule = config.ratio_rule;

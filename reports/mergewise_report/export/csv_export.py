@@ -10,7 +10,7 @@ from typing import Any
 
 from mergewise_report import metrics, untimed
 from mergewise_report.results import Case, Result
-from mergewise_report.rows import typed
+from mergewise_report.rows import options_text, typed
 from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.verdict import CAUSES, Change, Needs, Verdict
 
@@ -91,6 +91,8 @@ _VERDICT_COLUMNS = (
     "time_scale",
     "distrust",
     "swept",
+    "compute_slowdown_fraction",
+    "beyond_label",
 )
 _SCORE_COLUMNS = (
     "file",
@@ -112,6 +114,7 @@ _SCORE_COLUMNS = (
     "needs",
     "hidden_fraction",
     "compression_ns",
+    "compute_slowdown_fraction",
 )
 # A spreadsheet takes these for a formula, a number or a date.
 _MISREAD_BY_SPREADSHEETS = re.compile(r"\s*[=+\-@]|[\t\r\n]|\.?\d[\d.,:/eE+%-]*$")
@@ -185,6 +188,7 @@ def scores(results: Sequence[Result]) -> str:
                 **_needs(row.needs),
                 **_change(row.change, row.change is None),
                 "hidden_fraction": row.hidden,
+                "compute_slowdown_fraction": row.compute_slowdown,
                 "compression_ns": row.compression_ns,
             }
             for result in results
@@ -263,9 +267,11 @@ def _facts(case: Case) -> Row:
         "gradient_bytes": case.workload.bytes,
         "grad_dtype": case.workload.grad_dtype,
         "dense_sent_bytes": all_reduce_bytes(case.workload.bytes, ranks) if ranks and case.workload.bytes else None,
-        "comm_ratio": case.workload.comm_ratio,
+        "comm_ratio": row.comm_ratio,
         "tuned": row.tuned_text,
         "swept": row.swept_text,
+        "compute_slowdown_fraction": row.compute_slowdown,
+        "beyond_label": options_text(row.beyond_label),
         "distrust": " ".join(row.distrust),
         "hidden_fraction": row.hidden,
         "updates_by_bucket": row.needs == Needs.NO_CLIPPING,

@@ -25,6 +25,8 @@ _DDP_DEFAULTS: dict[str, tuple[object, ...]] = {
     "caps": ("none",),
     "find_unused_parameters": ("false", False),
 }
+_SPARSIFIERS = ("topk", "dgc", "randk")
+_DEFAULT_DENSITY = 0.001
 # Users' commands may have these names. Unlike the strategies, they have no options.
 _SHARED_NAMES = ("priority", "deferred_gather")
 
@@ -53,7 +55,28 @@ def derived_rows(launches: Sequence[Sequence[Case]], simulated: bool) -> tuple[C
                 swept=swept | differing(kin.get(case.compressor, {}), kin.values()),
             )
         )
-    return tuple(rows)
+    return completed_rows(rows, launches, simulated)
+
+
+def completed_rows(rows: Sequence[CaseRow], launches: Sequence[Sequence[Case]], simulated: bool) -> tuple[CaseRow, ...]:
+    """Adds what the rows of earlier builds lack. These do not record which of their options are defaults."""
+    completed = []
+    for row, same in zip(rows, zip(*launches, strict=True), strict=True):
+        case = same[0]
+        options = {} if row.is_default else _as_in_pytorch(case)
+        beyond = (options.keys() & (case.named_options or {}).keys()) - {*row.swept, "param_dtype"}
+        has_default_density = case.compressor.partition(" ")[0] in _SPARSIFIERS and "density=" not in case.compressor
+        completed.append(
+            replace(
+                row,
+                beyond_label={key: options[key] for key in sorted(beyond)},
+                default_density=_DEFAULT_DENSITY if has_default_density else None,
+                compute_alone_ns=_mean([own.compute_alone_ns for own in same]),
+                comm_ratio=_mean([own.workload.comm_ratio for own in same]),
+                compute_slowdown=_mean([_slowdown(own, simulated) for own in same]),
+            )
+        )
+    return tuple(completed)
 
 
 def _is_default(case: Case) -> bool:
@@ -137,7 +160,10 @@ def _mean(values: Sequence[float | None]) -> float | None:
     return fmean(known) if len(known) == len(values) else None
 
 
-def _slowdown(case: Case) -> float | None:
+def _slowdown(case: Case, simulated: bool) -> float | None:
+    if simulated and (parts := case.predicted_parts) and parts.busy_ns:
+        predicted: float | None = ratio(parts.slowdown_ns, case.compute_alone_ns)
+        return predicted
     is_known = metrics.is_timed(case) and "one_rank" not in case.flags
     share: float | None = ratio(case.tax_ns, case.compute_alone_ns) if is_known else None
     return share
@@ -163,7 +189,6 @@ def _unlabeled(same: Sequence[Case], simulated: bool) -> CaseRow:
         distrust=_distinct(cause for case in same if metrics.is_timed(case) for cause in sorted(case.distrust)),
         needs=max((needs for case in same if (needs := _needs(case)) is not None), default=None),
         hidden=_mean([_hidden(case, simulated) for case in same]),
-        compute_slowdown=_mean([_slowdown(case) for case in same]),
         half_weights=same[0].workload.grad_dtype == "fp32" and same[0].gathered_dtype in ("bf16", "fp16"),
         missed_ratio=_missed_ratio(same),
         link_slowed_by=_mean_factor([link.factor if (link := case.workload.slowed_link) else None for case in same]),

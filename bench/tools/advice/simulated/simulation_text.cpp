@@ -2,12 +2,15 @@
 #include "bench/tools/advice/simulated/simulation_text.hpp"
 
 #include "bench/core/terminal.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/screen/cluster_screen.hpp"
+#include "bench/screen/measured_screen.hpp"
 #include "bench/tools/advice/advice_text.hpp"
 #include "bench/tools/simulator/simulation_notes.hpp"
 #include "bench/tools/simulator/terminal/simulation_ranking.hpp"
 #include "bench/tools/simulator/terminal/simulation_summary.hpp"
 #include "bench/verdict/headline_text.hpp"
+#include "bench/verdict/step_matrix.hpp"
 #include "bench/verdict/summary_tables.hpp"
 
 #include <algorithm>
@@ -28,7 +31,9 @@ std::string simulated_scores(const Result& result) {
 }
 
 Screen ranking_screen(const Result& result, const ScreenPaths& paths) {
-  Screen screen = cluster_screen(result.cases, result.verdict);
+  Screen screen = result.verdict.clusters.empty()
+                      ? predicted_run_screen(result.cases, result.verdict)
+                      : cluster_screen(result.cases, result.verdict);
   screen.warnings[Warning::kModeledCompressorCosts] = modeled_costs_sentence(result.cases);
   screen.warnings[Warning::kScaledCosts] = scaled_costs_sentence(result.cases);
   screen.paths = paths;
@@ -48,7 +53,8 @@ std::string simulation_text(const Result& result, bool all, const ScreenPaths& p
   if (std::ranges::all_of(cases, skipped_alike)) return paths.files;
   const std::string advice = advice_text(*result.advice);
   const bool ranks_clusters = !result.verdict.clusters.empty();
-  if (!all && ranks_clusters) return screen_text(ranking_screen(result, paths));
+  if (!all && (ranks_clusters || has_step_matrix(cases, result.verdict)))
+    return screen_text(ranking_screen(result, paths));
   if (!all && !advice.empty()) {
     return skipped_scenarios(result) + advice + paths.files;
   }

@@ -39,8 +39,7 @@ std::string scenario_table(const Result& result, const JobRanking& scenario) {
   const SimulatedCases set = cases_in(result.cases, scenario);
   const std::string title = title_of(set[0], result.verdict.rows[scenario.cases[0]]);
   if (is_skipped(set[0].ratio_fit)) return title + wrapped_line("Skipped: " + set[0].reason + ".");
-  const bool has_baseline =
-      (result.verdict.jobs == 1 ? scenario.job_baseline : scenario.baseline).has_value();
+  const bool has_baseline = result.verdict.shown_baseline(scenario).has_value();
   const auto change_of = [&](std::size_t index) -> std::string {
     if (has_baseline) return change_cell(result.verdict, index);
     const RankedCase* const row = scenario.row_of(index);
@@ -51,10 +50,11 @@ std::string scenario_table(const Result& result, const JobRanking& scenario) {
     rows.push_back(
         scenario_cells(result.cases[index], result.verdict.rows[index], change_of(index)));
   return memory_warning(set) + title +
-         format_table({"strategy", "buckets", "step", "cost of comm.", "hidden",
+         format_table({"strategy", "buckets", "step", "added", "hidden",
                        has_baseline ? "vs DDP" : "over fastest", "remarks"},
                       rows, 1, LastColumn::kRemarks) +
-         fit_to_terminal(bound_lines(set) + optimum_line(result.cases, scenario)) +
+         fit_to_terminal(bound_lines(result.cases, {&scenario, 1}) +
+                         optimum_line(result.cases, scenario)) +
          topology_text(set);
 }
 
@@ -65,7 +65,9 @@ std::string simulated_ranking(const Result& result) {
   std::vector<std::string> tables;
   for (const JobRanking& scenario : result.verdict.rankings)
     tables.push_back(scenario_table(result, scenario));
+  const std::string densities = densities_text(cases, result.verdict.rows);
   const std::string notes = fit_to_terminal(plan_notes(cases, result.verdict.rows)) +
+                            (densities.empty() ? "" : wrapped_line(densities)) +
                             modeled_costs_text(cases) + scaled_costs_text(cases);
   return join(tables, "\n") + (tables.size() > 1 && !notes.empty() ? "\n" : "") + notes + "\n";
 }

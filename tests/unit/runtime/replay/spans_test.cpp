@@ -153,6 +153,41 @@ TEST(Spans, TheFirstIterationOfABlockIsLeftOut) {
   EXPECT_DOUBLE_EQ(summarize_spans({stamps}).breakdown.iteration_ns, 310);
 }
 
+// The times are those of iteration() in milliseconds. Each pause lengthens the last collective.
+RankStamps paused_by(const std::vector<Stamp>& pauses_ms) {
+  constexpr Stamp kMillisecond = 1'000'000;
+  RankStamps stamps;
+  stamps.counts_first = true;
+  for (const Stamp pause : pauses_ms) {
+    IterationStamps& one = stamps.iterations.emplace_back(iteration(0));
+    one.end = (one.end + pause) * kMillisecond;
+    one.spans.back().end += pause;
+    for (StampedSpan& span : one.spans) {
+      span.begin *= kMillisecond;
+      span.end *= kMillisecond;
+    }
+  }
+  return stamps;
+}
+
+TEST(Spans, AnIterationWithAPauseIsLeftOut) {
+  const SpanSummary summary = summarize_spans({paused_by({0, 150, 2})}, TypicalStep{310e6, 0});
+  EXPECT_TRUE(summary.is_typical);
+  EXPECT_EQ(summary.iterations_ns, (std::vector<Nanoseconds>{310e6, 312e6}));
+  EXPECT_DOUBLE_EQ(summary.breakdown.busy_ns, 141e6);
+  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 40e6);
+}
+
+TEST(Spans, WithoutATypicalIterationTheClosestOneCounts) {
+  const SpanSummary summary = summarize_spans({paused_by({150, 30})}, TypicalStep{310e6, 0});
+  EXPECT_FALSE(summary.is_typical);
+  EXPECT_EQ(summary.iterations_ns, std::vector<Nanoseconds>{340e6});
+}
+
+TEST(Spans, AnIterationWithinTheNoiseOfTheTimedStepsIsTypical) {
+  EXPECT_TRUE(summarize_spans({paused_by({30})}, TypicalStep{310e6, 40e6}).is_typical);
+}
+
 TEST(Spans, PackingAndUnpackingAreOneLabel) {
   RankStamps stamps = rank(0, 1000);
   std::vector<StampedSpan>& spans = stamps.iterations[0].spans;

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/run/run_notes.hpp"
+
+#include "bench/core/device_kind.hpp"
+#include "bench/core/text.hpp"
+#include "bench/loaders/load_workloads.hpp"
+#include "bench/result/untimed.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+namespace mergewise {
+namespace {
+
+std::string missing_compressor_note(const RunConfig& config,
+                                    const std::vector<LoadedWorkload>& workloads) {
+  std::set<std::string> for_compression;
+  for (const LoadedWorkload& loaded : workloads) {
+    for (const ChoiceConfig& compressor : compressors_of(config, loaded)) {
+      if (compressor.id != "none") return "";
+      for (const ChoiceConfig& strategy : strategies_of(config, loaded, compressor)) {
+        if (strategy.id == "omgs" || strategy.id == "mergecomp")
+          for_compression.insert(strategy.id);
+      }
+    }
+  }
+  if (for_compression.empty()) return "";
+  return fmt::format(
+      "{} {} made for compressed gradients, and this run has none: add --compressor topk",
+      join_with_and(std::vector(for_compression.begin(), for_compression.end())),
+      for_compression.size() > 1 ? "were" : "was");
+}
+
+std::string default_batch_note(const RunArguments& arguments, const RunConfig& config) {
+  const auto has_one_example = [](const WorkloadConfig& job) {
+    return job.batch == 1 && !job.comm_ratio;
+  };
+  const bool lacks_batch = !arguments.lists.models.empty() && arguments.lists.batches.empty();
+  if (!is_gpu(config.device) || !lacks_batch ||
+      std::ranges::none_of(config.workloads, has_one_example))
+    return "";
+  return "the batch size is 1 by default, at which a GPU mostly waits for its host: give yours "
+         "with --batch";
+}
+
+}  // namespace
+
+std::vector<std::string> one_rank_notes(const RunArguments& arguments, const RunSource& source) {
+  const RunConfig& config = source.config;
+  const bool emulates_ranks = config.link && config.link->ranks > 0;
+  if (std::ranges::max(config.ranks) > 1 || emulates_ranks) return {};
+  const std::string text = one_rank_text(device_kind(config.device));
+  if (source.takes_all_ranks || is_gpu(arguments.device)) return {text};
+  if (!source.lacks_ranks || arguments.rank.ranks) return {};
+  return {"the config has no `ranks`, so it gets one; " + text};
+}
+
+std::vector<std::string> unusual_case_notes(const RunArguments& arguments, const RunConfig& config,
+                                            const std::vector<LoadedWorkload>& workloads) {
+  std::vector<std::string> notes{missing_compressor_note(config, workloads),
+                                 default_batch_note(arguments, config)};
+  std::erase(notes, "");
+  return notes;
+}
+
+}  // namespace mergewise

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// Says before a run that it is valid, but probably not what its user meant.
+#pragma once
+
+#include "bench/cli/run/run_arguments.hpp"
+#include "bench/cli/run/run_source.hpp"
+
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Returns a note if the run sends nothing, although nobody asked for one rank. The result says so
+/// too, but only after the whole run. The device and the ranks must be settled.
+[[nodiscard]] std::vector<std::string> one_rank_notes(const RunArguments& arguments,
+                                                      const RunSource& source);
+
+/// Returns notes on a strategy that lacks its compressor, and on a batch that is too small.
+[[nodiscard]] std::vector<std::string> unusual_case_notes(
+    const RunArguments& arguments, const RunConfig& config,
+    const std::vector<LoadedWorkload>& workloads);
+
+}  // namespace mergewise

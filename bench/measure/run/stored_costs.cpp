@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/measure/run/stored_costs.hpp"
+
+#include "bench/loaders/workload_profile.hpp"
+#include "bench/result/missed_costs.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace mergewise {
+namespace {
+
+// Returns the case whose collectives come closest to the one message of a ratio, or null.
+const CaseRecord* with_fewest_buckets(std::span<const CaseRecord> records) {
+  const CaseRecord* fewest = nullptr;
+  for (const CaseRecord& record : records) {
+    const bool is_usable =
+        record.collectives_ns && record.predicted_ns && record.predicted.comm_busy_ns > 0;
+    if (is_usable && (fewest == nullptr || record.plan.groups.size() < fewest->plan.groups.size()))
+      fewest = &record;
+  }
+  return fewest;
+}
+
+// Within a tenth, the profile describes the run. Its ratio has the merit of being the same each
+// time.
+bool is_same(Nanoseconds stored, Nanoseconds actual) {
+  constexpr double kTolerance = 0.1;
+  return std::abs(actual - stored) <= std::max(kTolerance * stored, kCollectivesJitter);
+}
+
+// Returns how many times as long as in the profile the ratio's message takes, or nothing if the
+// set has only shown that the profile is wrong.
+std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const CaseRecord> records) {
+  const CaseSet& set = of.set.asked;
+  const bool of_compressed = set.job->ratio && set.job->ratio->of_compressed();
+  const bool sends_that_message = set.compressor.id == "none" || of_compressed;
+  if (const auto& emulated = records.front().link; emulated && !sends_that_message) {
+    Profile nominal = of.set.costs.profile;
+    const RunConfig::Link link{.a_us = emulated->a_us, .gbps = emulated->gbps};
+    nominal.all_reduce = nominal_costs(link, emulated->ranks).all_reduce;
+    const Nanoseconds stored = ratio_terms(of.set.costs.profile).all_reduce_ns;
+    const Nanoseconds actual = ratio_terms(nominal).all_reduce_ns;
+    return is_same(stored, actual) ? 1 : actual / stored;
+  }
+  const CaseRecord* const measured = with_fewest_buckets(records);
+  if (measured == nullptr) return 1;
+  const Nanoseconds stored = measured->predicted.comm_busy_ns;
+  const Nanoseconds actual = measured->collectives_ns.value();
+  if (is_same(stored, actual)) return 1;
+  return sends_that_message ? std::optional(actual / stored) : std::nullopt;
+}
+
+}  // namespace
+
+void check_stored_costs(const SetRecords& of, std::span<CaseRecord> records) {
+  if (!of.set.costs.calibrations.empty() || records.empty()) return;
+  const bool has_ratio = records.front().comm_ratio.has_value();
+  const std::optional<double> factor = has_ratio ? factor_of_ratio(of, records) : std::nullopt;
+  for (CaseRecord& record : records) {
+    if (missed_link_cost(record)) record.flags.emplace_back(kOtherLinkCostsFlag);
+    if (missed_compressor_cost(record, of.set.costs.profile, of.settings.copies_buckets))
+      record.flags.emplace_back(kOtherCompressorCostsFlag);
+    if (factor == 1) continue;
+    record.comm_ratio = factor ? std::optional(*factor * record.comm_ratio.value()) : std::nullopt;
+    record.collective_latency_ns.reset();  // It is the profile's too.
+  }
+}
+
+}  // namespace mergewise
