@@ -10,6 +10,7 @@
 #include "bench/distributed/launch/fingerprint.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/result/output_checks.hpp"
+#include "bench/steps/reporters.hpp"
 #include "bench/steps/step_cases.hpp"
 #include "bench/steps/steps_session.hpp"
 
@@ -37,7 +38,7 @@ Examples:
   # Time two strategies on two local ranks
   mergewise_steps papers --benchmark_filter='resnet50/(ddp|mg_wfbp)/none'
   # Time the GPUs of a cluster
-  srun -K -N2 mergewise_steps cluster --benchmark_out=steps.json)";
+  srun -K -N2 mergewise_steps cluster --benchmark_filter=-/ratio:)";
 
 // These flags of `run` control its sampler and its output, whose work the library does here.
 void reject_flags_of_run(const std::vector<std::string>& words) {
@@ -106,6 +107,15 @@ void note_slow_interleaving(const RunSettings& settings, const std::vector<std::
        "compressor: select one of each with --benchmark_filter to save that time"});
 }
 
+void note_fitted_jobs(const RunSettings& settings, const std::vector<std::size_t>& selected) {
+  const std::vector<CaseSet> singles = list_single_cases(settings);
+  const auto is_fitted = [&](std::size_t index) { return is_fitted_anew(*singles[index].job); };
+  if (std::ranges::none_of(selected, is_fitted)) return;
+  print_notes(
+      {"each run fits a job to its ratio, which can hide a loss from its step: track such jobs "
+       "with `mergewise run`, and leave them out here with --benchmark_filter=-/ratio:"});
+}
+
 ExitCode time_steps(RunArguments arguments, const LibraryFlags& flags) {
   arguments.dry_run = flags.lists;
   const ResolvedRun run = resolve_run(arguments);
@@ -120,7 +130,10 @@ ExitCode time_steps(RunArguments arguments, const LibraryFlags& flags) {
   const std::string obstacle = is_first ? output_obstacle(flags.out, settings.config) : "";
   // Under a launcher, the other ranks must learn of it, or they would wait for this one.
   if (!obstacle.empty() && is_alone(run.identity)) throw InputError(obstacle);
-  if (flags.interleaves && is_first && !local_launch()) note_slow_interleaving(settings, selected);
+  if (is_first && obstacle.empty()) spoil_earlier_output(flags);
+  const bool prints_notes = is_first && !local_launch();
+  if (prints_notes && flags.interleaves) note_slow_interleaving(settings, selected);
+  if (prints_notes && !flags.out.empty()) note_fitted_jobs(settings, selected);
   note_unused_gpus(settings.config.device, run.identity);
   if (is_alone(run.identity) && run.ranks > 1) return launch_local_ranks(run.ranks);
 

@@ -99,6 +99,8 @@ LibraryFlags initialize_library(const std::string& program, const std::vector<st
   static std::vector<std::string> words;
   words = {program};
   words.insert(words.end(), flags.begin(), flags.end());
+  // Only selected_by() applies the filter, since the library's expressions depend on its build.
+  words.push_back(fmt::format("{}filter=.", kPrefix));
   std::vector<char*> argv = argv_of(words);
   auto argc = static_cast<int>(words.size());
   benchmark::Initialize(&argc, argv.data());
@@ -124,6 +126,11 @@ std::vector<std::size_t> selected_by(const std::string& filter,
   }
   regfree(&expression);
   if (!selected.empty()) return selected;
+  if (pattern.find("\\d") != std::string::npos) {
+    throw InputError(
+        fmt::format("{}filter is '{}', expected a POSIX expression: write [0-9] for \\d", kPrefix,
+                    excerpt(filter)));
+  }
   throw InputError(fmt::format(
       "{0}filter '{1}' selects none of {2}: {0}list_tests without a filter prints their names",
       kPrefix, excerpt(filter), counted(std::ssize(names), "case")));

@@ -32,8 +32,8 @@ struct LibraryFlags {
 [[nodiscard]] LibraryFlags initialize_library(const std::string& program,
                                               const std::vector<std::string>& flags);
 
-/// Returns the indices of the names that the library will run with this filter, before any rank
-/// has to start. Throws InputError if there are none, or if the filter is no regular expression.
+/// Returns the indices of the names that this filter selects. The library runs whatever is
+/// registered. Throws InputError if there are none, or if the filter is no regular expression.
 [[nodiscard]] std::vector<std::size_t> selected_by(const std::string& filter,
                                                    const std::vector<std::string>& names);
 

@@ -35,20 +35,35 @@ std::string link_context(const RunSettings& settings, std::size_t hosts) {
                      link->ranks > 0 ? ", for " + counted(link->ranks, "rank") : "");
 }
 
+// Lists the variables that steer NCCL, Gloo and the other libraries.
+std::string variables_context(const nlohmann::json& facts) {
+  std::vector<std::string> variables;
+  for (const char* group : {"variables", "interfaces"}) {
+    const nlohmann::json members = facts.value(group, nlohmann::json::object());
+    for (const auto& [name, value] : members.items())
+      variables.push_back(name + "=" + value.get<std::string>());
+  }
+  return variables.empty() ? "none" : join(variables, " ");
+}
+
 }  // namespace
 
 std::map<std::string, std::string> machine_context(Testbed& testbed) {
   const RunSettings& settings = testbed.settings;
   const nlohmann::json environment = environment_of(testbed.backend);
+  const nlohmann::json facts = facts_of({{"environment", environment}});
   const std::vector<int> layout = ranks_per_host(testbed.control.chosen_places());
   std::map<std::string, std::string> context{
       {"mergewise_version", MERGEWISE_VERSION},
+      {"mergewise_method", std::to_string(kResultMethod)},
       {"mergewise_device", device_context(settings, environment)},
       {"mergewise_compute", compute_context(settings)},
       {"mergewise_link", link_context(settings, layout.size())},
       {"mergewise_hosts", fmt::format("{} with {} ranks", counted(std::ssize(layout), "host"),
                                       fmt::join(layout, " + "))},
       {"mergewise_host_names", hosts_text(testbed.control.chosen_hosts())},
+      {"mergewise_variables", variables_context(facts)},
+      {"mergewise_nccl_network", fact_text(facts, "/nccl_network")},
       {"mergewise_nccl", fact_text(environment, "/gpu/libraries/nccl")}};
   std::erase_if(context, [](const auto& entry) { return entry.second.empty(); });
   for (auto& [key, text] : context) text = excerpt(text, SIZE_MAX);

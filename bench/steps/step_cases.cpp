@@ -40,7 +40,7 @@ std::string strategy_part(const CaseSet& single) {
 
 // The batch comes with all else that decides the size of a step.
 std::string batch_part(const RunConfig& config, const LoadedWorkload& job) {
-  const bool is_fitted = job.ratio && job.ratio->by_batch && job.stored.empty();
+  const bool is_fitted = is_fitted_anew(job) && job.ratio->by_batch;
   std::string part = "batch:" + (is_fitted ? "fitted" : std::to_string(job.workload.batch));
   const WorkloadConfig& asked = job.source;
   if (asked.sequence_length != 0) part += fmt::format(",length:{}", asked.sequence_length);
@@ -61,6 +61,8 @@ std::string step_name(const RunSettings& settings, const CaseSet& single) {
 }
 
 }  // namespace
+
+bool is_fitted_anew(const LoadedWorkload& job) { return job.ratio && job.stored.empty(); }
 
 std::vector<CaseSet> list_single_cases(const RunSettings& settings) {
   std::vector<CaseSet> singles;

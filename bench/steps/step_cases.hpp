@@ -9,6 +9,9 @@
 
 namespace mergewise {
 
+/// Returns whether each run adjusts the job to a ratio. A repeated result keeps its adjustment.
+[[nodiscard]] bool is_fitted_anew(const LoadedWorkload& job);
+
 /// Returns a set of one case for each case of the config, in the order of `mergewise run`. They
 /// point into `settings`.
 [[nodiscard]] std::vector<CaseSet> list_single_cases(const RunSettings& settings);

@@ -2,6 +2,7 @@
 #include "bench/steps/step_replay.hpp"
 
 #include "bench/measure/run/benchmark_set.hpp"
+#include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/machines.hpp"
@@ -24,6 +25,12 @@ void stop_if_interrupted(const Lockstep& ranks) {
 }
 
 }  // namespace
+
+std::string StepOutcome::text() const {
+  if (kind == Kind::kFailed) return "failed: " + reason;
+  if (kind == Kind::kSkipped) return "skipped: " + reason;
+  return "verified, but not timed: " + reason;
+}
 
 StepReplay::LoadedCase::LoadedCase(Testbed& testbed, const PlannedSet& planned,
                                    const Replay& replay, const Budget& budget)
@@ -81,7 +88,10 @@ const PlannedSet& StepReplay::plan(std::size_t index) {
   if (!preparer_.can_run(single))
     return plans_.emplace(index, preparer_.plan_unmeasured(single)).first->second;
   const SetCosts& costs = load(single);
-  return plans_.emplace(index, preparer_.plan(single, costs, replay_.value())).first->second;
+  PlannedSet planned = preparer_.plan(single, costs, replay_.value());
+  if (testbed_.control.rank() == 0 && testbed_.has_clock())
+    find_other_plans(planned, testbed_.settings.config.link);
+  return plans_.emplace(index, std::move(planned)).first->second;
 }
 
 StepOutcome StepReplay::replay(std::size_t index, std::int64_t steps) {
@@ -106,7 +116,8 @@ StepOutcome StepReplay::replay(std::size_t index, std::int64_t steps) {
     loaded.timed.warm_up({});
   }
   const Samples samples = take_samples(loaded, steps);
-  return {.record = records.cases(samples.benchmark, samples.clocks).at(0)};
+  return {.record = records.cases(samples.benchmark, samples.clocks).at(0),
+          .is_fitted = is_fitted_anew(*planned.asked.job)};
 }
 
 // Blocks keep the ranks within their timeout, and let a signal stop a long measurement.

@@ -18,8 +18,12 @@ struct StepOutcome {
     kFailed,
   };
   Kind kind = Kind::kTimed;
-  std::string reason{};  ///< why there are no times
-  CaseRecord record{};   ///< of a timed case, with the steps of this request only
+  std::string reason{};    ///< why there are no times
+  CaseRecord record{};     ///< of a timed case, with the steps of this request only
+  bool is_fitted = false;  ///< This run adjusted the timed case's job to a ratio.
+
+  /// Words why there are no times.
+  [[nodiscard]] std::string text() const;
 };
 
 /// A case's costs and plan are made once, when it is first asked for. Only one set has buffers at a

@@ -8,6 +8,7 @@
 #include "bench/steps/machine_context.hpp"
 #include "bench/steps/reporters.hpp"
 #include "bench/steps/step_cases.hpp"
+#include "bench/steps/step_notes.hpp"
 #include "bench/steps/step_replay.hpp"
 #include "bench/verdict/rows.hpp"
 
@@ -16,6 +17,7 @@
 #include <fmt/format.h>
 
 #include <ostream>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -29,32 +31,16 @@ struct StepRequest {
 // What became of the selected cases.
 enum class StepsEnd { kFine, kAllSkipped, kCaseFailed, kOutputLost };
 
-// The library chooses the number of steps, and the context has what holds for all cases.
-std::string step_label(const CaseRecord& record) {
-  std::vector<std::string> words = record.flags;
-  for (const char* flag : {"few_samples", "link_emulated", "one_host"}) std::erase(words, flag);
-  if (record.ratio_fit && record.ratio_fit->by_batch)
-    words.push_back(fmt::format("batch:{}", record.batch));
-  return join(words, " ");
-}
-
 // The library's CSV needs the same counters in every row.
-void report_steps(benchmark::State& state, const CaseRecord& record) {
+void report_steps(benchmark::State& state, const CaseRecord& record, const CaseRow& row) {
   auto sample = record.samples_ns.begin();
   for ([[maybe_unused]] auto step : state) state.SetIterationTime(*sample++ / 1e9);
   if (!sends_nothing(record.flags)) {
-    const CaseRow row = rows_of(StepEvidence({&record, 1}, false)).at(0);
     state.counters["hidden"] = row.hidden.value_or(0);
     state.counters["exposed_ms"] = record.breakdown.value().exposed_ns / 1e6;
   }
-  state.counters["buckets"] = static_cast<double>(record.plan.groups.size());
-  state.SetLabel(step_label(record));
-}
-
-std::string outcome_text(const StepOutcome& outcome) {
-  if (outcome.kind == StepOutcome::Kind::kFailed) return "failed: " + outcome.reason;
-  if (outcome.kind == StepOutcome::Kind::kSkipped) return "skipped: " + outcome.reason;
-  return "verified, but not timed: " + outcome.reason;
+  state.counters["buckets"] = static_cast<double>(row.buckets.at(0));
+  state.SetLabel(join(label_words(record, row), " "));
 }
 
 // Rank 0's side, which the library drives.
@@ -65,7 +51,7 @@ class Leader {
   StepsEnd run(const LibraryFlags& flags) {
     for (const auto& [key, text] : machine_context(testbed_))
       benchmark::AddCustomContext(key, text);
-    for (std::size_t i = 0; i < names_.size(); ++i) {
+    for (const std::size_t i : selected_by(flags.filter, names_)) {
       auto* const registered = benchmark::RegisterBenchmark(
           names_[i].c_str(), [this, i](benchmark::State& state) { time_case(i, state); });
       registered->UseManualTime();
@@ -81,10 +67,9 @@ class Leader {
 
  private:
   void run_library(const LibraryFlags& flags) {
-    const auto display = strict_reporter(flags.format, without_times_);
-    const auto file = flags.out.empty()
-                          ? nullptr
-                          : strict_reporter(flags.out_format, without_times_, &lost_output_);
+    const auto display = display_reporter(flags.format, notes_);
+    const auto file =
+        flags.out.empty() ? nullptr : file_reporter(flags.out_format, notes_, lost_output_);
     // The library writes to std::cout, which leads to standard error once the output is reserved.
     __gnu_cxx::stdio_sync_filebuf<char> buffer(standard_output());
     std::ostream output(&buffer);
@@ -98,17 +83,20 @@ class Leader {
     static_cast<void>(from_rank0(testbed_.control, request));
     const StepOutcome outcome = replay_.time(request.index, request.steps);
     kinds_.insert(outcome.kind);
-    if (outcome.kind == StepOutcome::Kind::kTimed) return report_steps(state, outcome.record);
-    const std::string text = outcome_text(outcome);
-    if (without_times_.insert(names_[index]).second)
-      fmt::print(stderr, "mergewise: {}: {}\n", names_[index], text);
-    state.SkipWithError(text.c_str());
+    if (outcome.kind != StepOutcome::Kind::kTimed) {
+      notes_.add_untimed(names_[index], outcome);
+      state.SkipWithError(outcome.text().c_str());
+      return;
+    }
+    const CaseRow row = rows_of(StepEvidence({&outcome.record, 1}, false)).at(0);
+    notes_.add_timed(names_[index], outcome.record, row, outcome.is_fitted);
+    report_steps(state, outcome.record, row);
   }
 
   Testbed& testbed_;
   StepReplay& replay_;
   const std::vector<std::string> names_ = step_names(testbed_.settings);
-  std::set<std::string> without_times_;
+  StepNotes notes_;
   std::set<StepOutcome::Kind> kinds_;
   bool lost_output_ = false;
 };

@@ -9,7 +9,7 @@ from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, collectives, details, fitted_jobs, inference, release_changes, step_parts
+from mergewise_track import causes, collectives, details, fitted_jobs, inference, release_changes, stalls, step_parts
 from mergewise_track.cases import (
     Measurement,
     MessageSize,
@@ -292,9 +292,11 @@ def _collectives_of(case: _Case) -> Row | None:
 def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[str, list[Row]]:
     """Returns the verdicts on the parts of the steps, by the name of their case."""
     tests: dict[step_parts.Test, list[tuple[_Case, step_parts.Part, Row]]] = {}
+    chance = stalls.Chance.of([_details(old) for _, (old, _) in cases])
     for case in cases:
         step, (old, new) = case
-        for part in step_parts.parts_of(_details(old), _details(new), step.refitted, latest=_details(new)):
+        latest = _details(new)
+        for part in step_parts.parts_of(_details(old), latest, step.refitted, latest, chance.explains(latest)):
             values = [
                 [value for run in side if run.value and (value := part.value(run.details, run.value))]
                 for side in (old, new)

@@ -43,7 +43,8 @@ def add_threshold(parser: argparse.ArgumentParser) -> None:
         type=_threshold,
         default=0.05,
         metavar="PERCENT",
-        help="smallest change that counts (default: 5%%; 5 and 0.05 mean the same)",
+        help="smallest change of a step or a benchmark that counts (default: 5%%; 5 and 0.05 mean the same). For a "
+        "step's collectives, compute and compressor it is at least 20%%, and for its stalls at least 10%%",
     )
 
 

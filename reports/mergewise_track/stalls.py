@@ -3,7 +3,10 @@
 
 import math
 from collections.abc import Sequence
+from dataclasses import dataclass
 from statistics import fmean, median
+
+from scipy import special
 
 from mergewise_track.details import Details, quotient
 from mergewise_track.inference import MIN_RUNS
@@ -11,6 +14,7 @@ from mergewise_track.verdicts import Row
 
 MIN_THRESHOLD = 0.1
 _STALLED = 1.5  # A step has stalled if it takes this multiple of the median.
+_FALSE_ALARMS = 0.005  # The probability that chance stalls fail any case of one check.
 
 
 def mean_against_median(steps: Sequence[float]) -> float:
@@ -24,9 +28,49 @@ def without_single_stall(steps: Sequence[float]) -> Sequence[float]:
     return usual if len(usual) == len(steps) - 1 else steps
 
 
+def _has_stalled(run: Details) -> bool:
+    return run.mean_step > 1 + MIN_THRESHOLD
+
+
 def in_every_run(runs: Sequence[Details]) -> bool:
     """Any machine has a single stall now and then, but one in every run is a loss."""
-    return len(runs) >= MIN_RUNS and all(run.mean_step > 1 + MIN_THRESHOLD for run in runs)
+    return len(runs) >= MIN_RUNS and all(map(_has_stalled, runs))
+
+
+@dataclass(frozen=True)
+class Chance:
+    """How the steps of all cases stalled in the baseline. Among many cases, a few always have a bad streak."""
+
+    cases: int
+    stalls_per_run: float = 0
+    stall_size: float = 0  # The share by which one stall raises its run's mean step.
+
+    @classmethod
+    def of(cls, baselines: Sequence[Sequence[Details]]) -> "Chance":
+        runs = [run for own in baselines for run in own if run.mean_step]
+        sizes = [run.mean_step - 1 for run in runs if _has_stalled(run)]
+        # If most runs stall, the usual test sees that as noise.
+        if not sizes or 2 * len(sizes) > len(runs):
+            return cls(len(baselines))
+        return cls(len(baselines), stalls_per_run=-math.log1p(-len(sizes) / len(runs)), stall_size=median(sizes))
+
+    def _stalls_in(self, run: Details) -> int:
+        has_several = run.stalling > 1 + MIN_THRESHOLD
+        return max(2, round((run.mean_step - 1) / self.stall_size)) if has_several else int(_has_stalled(run))
+
+    def explains(self, runs: Sequence[Details]) -> bool:
+        """Whether some case would often get as many stalls as these runs have, if stalls came independently."""
+        count = sum(map(self._stalls_in, runs)) if self.stalls_per_run else 0
+        if not count:
+            return False
+        at_least_as_many = float(special.gammainc(count, self.stalls_per_run * len(runs)))  # Poisson's tail.
+        return self.cases * at_least_as_many > _FALSE_ALARMS
+
+    def explains_history(self, entries: Sequence[Details]) -> bool:
+        """The same for the newest entries of a history, at any of which a loss may have begun."""
+        stretches = [entries[begin:] for begin in range(len(entries))]
+        with_stalls = [stretch for stretch in stretches if _has_stalled(stretch[0])]
+        return bool(with_stalls) and all(map(self.explains, with_stalls))
 
 
 def checked(row: Row, step: Row) -> Row | None:

@@ -11,10 +11,12 @@ from enum import Enum, auto
 from statistics import median_low
 from typing import NamedTuple
 
+from mergewise_report.lists import listed
+
 from mergewise_track import collectives, fitted_batches, fitted_jobs, stalls
 from mergewise_track.causes import GRADIENTS, plan_change
 from mergewise_track.details import Details, buckets_by_plan
-from mergewise_track.verdicts import Row
+from mergewise_track.verdicts import Comparison, Row
 
 # The costs of `rounds` are left out, because they include the network.
 _KERNELS = ("compress", "decompress", "reduce")
@@ -38,6 +40,7 @@ class Confounder(Enum):
     FASTER_LINK = auto()
     SHORTER_PASSES = auto()
     SHORTER_MEDIAN = auto()
+    CHANCE = auto()
 
 
 def _as_far_as_measured(predicted: Row, step: Row) -> Row:
@@ -54,11 +57,14 @@ class Part:
 
     def checked(self, row: Row, step: Row, old: Sequence[Details], new: Sequence[Details]) -> Row | None:
         """Withdraws a loss that may come from the confounder alone."""
+        row = replace(row, least_threshold=self.test.least_threshold)
         match self.confounder:
             case Confounder.SMALLER_BATCH:
                 return fitted_batches.checked(row, old, new)
             case Confounder.SHORTER_MEDIAN:
                 return stalls.checked(row, step)
+            case Confounder.CHANCE:
+                return row if row.verdict in ("same", "faster") else None
             case Confounder.FASTER_LINK:
                 is_explained = fitted_jobs.follows_faster_link(step)
             case Confounder.SHORTER_PASSES:
@@ -156,15 +162,16 @@ def _overlap() -> Part:
     return Part(test, lambda run, _: run.overlap_cost, Confounder.FASTER_LINK)
 
 
-def _stalls(latest: Sequence[Details]) -> Part:
+def _stalls(latest: Sequence[Details], is_chance: bool) -> Part:
     test = Test("mean step against the median", stalls.MIN_THRESHOLD, is_beside_step=True, unit="")
+    confounder = Confounder.CHANCE if is_chance else Confounder.SHORTER_MEDIAN
     if stalls.in_every_run(latest):
-        return Part(test, lambda run, _: run.mean_step, Confounder.SHORTER_MEDIAN)
-    return Part(test, lambda run, _: run.stalling, Confounder.SHORTER_MEDIAN)
+        return Part(test, lambda run, _: run.mean_step, confounder)
+    return Part(test, lambda run, _: run.stalling, confounder)
 
 
 def parts_of(
-    old: Sequence[Details], new: Sequence[Details], refitted: bool, latest: Sequence[Details]
+    old: Sequence[Details], new: Sequence[Details], refitted: bool, latest: Sequence[Details], stalls_by_chance: bool
 ) -> Iterator[Part]:
     """Yields what to judge of a case with these runs.
 
@@ -173,7 +180,7 @@ def parts_of(
     """
     yield from _compute(old, new[-1], refitted)
     yield from _compressor(old, new[-1], refitted)
-    yield _stalls(latest)
+    yield _stalls(latest, stalls_by_chance)
     if refitted:
         yield _overlap()
         yield from _prediction(old, new)
@@ -220,3 +227,13 @@ def with_noisy_part(step: Row, threshold: float) -> Row:
         return step
     worst = max(noisy, key=lambda part: part.high or 0)
     return replace(step.judged_as(worst), due=step.due, low_power=step.low_power or worst.low_power)
+
+
+def thresholds_text(comparison: Comparison) -> str:
+    """Names the parts that were judged by a higher threshold than the steps, or returns an empty text."""
+    names: dict[float, set[str]] = {}
+    for part in (part for row in comparison.rows for part in row.parts):
+        if part.least_threshold > (comparison.threshold or 0):
+            names.setdefault(part.least_threshold, set()).add(part.name)
+    clauses = [f"{100 * least:g} % ({listed(sorted(names[least]), 3)})" for least in sorted(names, reverse=True)]
+    return f"The parts of a step have higher thresholds: {' and '.join(clauses)}." if clauses else ""

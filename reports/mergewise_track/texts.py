@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 
 from mergewise_report.lists import listed
 
-from mergewise_track import collectives
+from mergewise_track import collectives, step_parts
 from mergewise_track.cases import printable, value_text
 from mergewise_track.excluded_runs import SLOW_HOSTS, Note
 from mergewise_track.terminal import fit, footnotes, table
@@ -78,6 +78,7 @@ def context(comparison: Comparison) -> list[str]:
     """Returns the lines above the table."""
     how = "exactly" if comparison.threshold is None else f"with a threshold of {100 * comparison.threshold:g} %"
     lines = [printable(f"Base: {comparison.base}. New: {comparison.new}. Compared {how}.")]
+    lines += filter(None, [step_parts.thresholds_text(comparison)])
     plans = [str(change) for change in comparison.changed if change.is_plan]
     changed = plans[:_MAX_PLANS] + [f"{len(plans) - _MAX_PLANS} more plans"] * (len(plans) > _MAX_PLANS)
     changed += [change.short for change in comparison.changed if not change.is_plan]

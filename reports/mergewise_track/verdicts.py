@@ -37,6 +37,7 @@ class Row:
     low: float | None = None
     high: float | None = None
     threshold: float | None = None
+    least_threshold: float = 0  # A part of a step has this one, however low the comparison's is.
     more_launches: int | None = None
     began: str | None = None
     base_launches: list[float] = field(default_factory=list)

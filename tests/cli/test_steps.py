@@ -122,6 +122,7 @@ def test_failed_and_skipped_cases_are_named_but_have_no_row(steps, make_config, 
         ({}, ["--benchmark_filter=nothing"], "selects none of 5 cases"),
         ({}, ["--benchmark_filter=nothing", "--benchmark_list_tests"], "selects none of 5 cases"),
         ({}, ["--benchmark_filter=("], "expected a regular expression"),
+        ({}, [r"--benchmark_filter=ranks:\d"], "write [0-9]"),
         ({}, ["--benchmark_out=missing/s.json"], "choose another with --benchmark_out"),
         ({}, ["--benchmark_out=small.yaml"], "is the file to read"),
         ({}, ["--benchmark_format=xml"], "expected one of console, json, csv"),
@@ -157,11 +158,55 @@ def test_a_bad_output_ends_the_other_ranks_of_a_launcher_too(steps, make_config,
         assert code == 2 and "choose another with --benchmark_out" in errors
 
 
-def test_an_output_that_is_lost_is_a_failure(steps, make_config):
-    assert (
-        "cannot write /dev/full"
-        in steps.run(make_config(strategies=["ddp"]), QUICK, "--benchmark_out=/dev/full", status=3)[1]
-    )
+@pytest.mark.parametrize("kind", ["json", "console"])
+def test_an_output_that_is_lost_is_a_failure(steps, make_config, kind):
+    flags = ("--benchmark_out=/dev/full", f"--benchmark_out_format={kind}")
+    assert "cannot write /dev/full" in steps.run(make_config(strategies=["ddp"]), QUICK, *flags, status=3)[1]
+
+
+def test_a_filter_times_the_cases_that_it_lists_with_the_buckets_of_run(steps, program, make_config, tmp_path):
+    fsdp = {"reshard_after_forward": False, "prefetch": "all", "reduce_scatter_buffers": "all"}
+    config, selection = make_config(strategies=["single", {"fsdp": fsdp}]), r"--benchmark_filter=step/\w+/fsdp"
+    (row,) = strict(steps.run(config, QUICK, selection, "--benchmark_format=json")[0])["benchmarks"]
+    assert [row["name"].removesuffix("/manual_time")] == steps.names(config, selection)
+    assert program.run("run", config, "-o", tmp_path).returncode == 0
+    assert [row["buckets"]] == result_of(tmp_path)["verdict"]["rows"][1]["buckets"]
+
+
+def test_a_case_that_failed_in_one_run_fails_the_comparison(steps, program, make_config, tmp_path):
+    config = make_config(strategies=["single"])
+    mine = ("--strategy-command", """mine=test ! -e broken && echo '{"groups": [3]}'""")
+    steps.run(config, QUICK, *mine, "--benchmark_out=good.json")
+    (tmp_path / "broken").touch()
+    steps.run(config, QUICK, *mine, "--benchmark_out=failed.json", status=3)
+    assert ["/mine/" in name for name in strict((tmp_path / "failed.json").read_text())["mergewise_failed"]] == [True]
+    good = strict((tmp_path / "good.json").read_text())
+    for side in ("base", "new"):
+        (tmp_path / side).mkdir()
+        for number in range(3):
+            good["context"]["date"] = f"{side} {number}"
+            (tmp_path / side / f"{number}.json").write_text(json.dumps(good))
+    assert program.run("compare", tmp_path / "base", tmp_path / "new").returncode == 0
+    (tmp_path / "failed.json").rename(tmp_path / "new/3.json")
+    assert program.run("compare", tmp_path / "base", tmp_path / "new").returncode == 1
+
+
+def test_an_early_failure_leaves_no_whole_file_of_the_night_before(steps, make_config, tmp_path):
+    config = make_config(strategies=["single"])
+    steps.run(config, QUICK, "--benchmark_out=s.json")
+    alone = ("--world-size", 2, "--rank", 0, "--rendezvous", f"file:{tmp_path}/place", "--timeout", 1)
+    steps.run(config, QUICK, *alone, "--benchmark_out=s.json", status=3)
+    with pytest.raises(json.JSONDecodeError):
+        strict((tmp_path / "s.json").read_text())
+
+
+def test_a_job_with_a_ratio_says_how_it_was_fitted(steps, make_config, tmp_path):
+    config = make_config(strategies=["single"], min_backward="10ms")
+    _, errors = steps.run(config, "--comm-ratio", 2, QUICK, "--benchmark_out=s.json")
+    document = strict((tmp_path / "s.json").read_text())
+    (row,) = document["benchmarks"]
+    assert "link_slowed:" in row["label"] and document["mergewise_cases"][row["name"]]["fitted"]
+    assert "--benchmark_filter=-/ratio:" in errors
 
 
 def test_one_rank_hides_nothing_and_says_so(steps, make_config):

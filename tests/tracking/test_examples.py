@@ -191,16 +191,18 @@ def test_slower_code_turns_the_github_job_red():
 
 @pytest.mark.extended
 def test_a_slower_step_reaches_the_github_action_as_a_longer_time():
-    def times(name, forward_ms):
+    def times(name, forward_ms, **variables):
         program = install(name, forward_ms).with_name("mergewise_steps")
         shutil.copy(needs.BUILD / "bin/mergewise_steps", program)
         script("wrapper", f'exec {program} "$@"')
         script("ci/build.sh", "install -D wrapper build/release/bin/mergewise_steps")
-        assert run("github-steps.yml").returncode == 0
+        assert run("github-steps.yml", **variables).returncode == 0
         # The action reads these two keys of every row.
         return {row["name"]: row["real_time"] for row in json.loads(Path("steps.json").read_text())["benchmarks"]}
 
-    before, after = times("fast", 20), times("slow", 200)
+    lost = run("github-steps.yml")
+    assert lost.returncode == 3 and "no baseline" in lost.stderr
+    before, after = times("fast", 20, ACCEPT="true"), times("slow", 200)
     (name,) = before
     assert after[name] > 1.1 * before[name] and "alert-threshold: 110%" in (RECIPES / "github-steps.yml").read_text()
 

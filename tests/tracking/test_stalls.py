@@ -4,7 +4,10 @@
 import random
 
 import pytest
+from chance_stalls import CHANCE, STALL, exit_codes, night
 from planted_losses import Site, checked, compared_results, document, history_of_results
+
+from mergewise_track import texts
 
 SITE = Site("fixed batch")
 
@@ -44,3 +47,24 @@ def test_a_history_takes_one_stall_a_night_for_a_loss_from_the_third_night():
 def test_the_same_stalls_beside_faster_steps_are_no_loss():
     outcome = compared_results(runs(5, 1, stalled=(3, 13), stall=2), runs(5, 2, stalled=(3, 13), stall=2, speed=3))
     assert outcome.headline == "No regression: 2 faster."
+
+
+def with_stalls(result, count):
+    """Gives the first case this many stalls."""
+    steps = result["cases"][0]["samples_ns"]
+    steps[:] = [min(steps) * (STALL if at < count else 1) for at in range(len(steps))]
+    return result
+
+
+@pytest.mark.parametrize(("stalls", "code"), [((1, 1, 1), 0), ((0, 2, 2), 0), ((5, 4, 5), 1)])
+def test_among_many_cases_only_more_stalls_than_chance_gives_fail(stalls, code):
+    dice, rates = random.Random(1), [0] + [CHANCE] * 39
+    base = [night(rates, dice) for _ in range(10)]
+    new = [with_stalls(night(rates, dice), count) for count in stalls]
+    assert list(exit_codes(history_of_results(base), new))[-1] == code
+    assert compared_results(base[:3], new).exit_code == code
+
+
+def test_the_output_says_which_threshold_holds_for_a_part():
+    (line,) = [line for line in texts.context(compared_results(runs(3, 1), runs(3, 2))) if "parts" in line]
+    assert line.endswith("20 % (compressor's cost, compute) and 10 % (mean step against the median).")

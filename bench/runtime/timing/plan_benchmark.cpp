@@ -129,10 +129,10 @@ class PlanBenchmark {
     return total;
   }
 
-  void report(std::size_t i, const char* phase, Nanoseconds time_left) {
+  void report(const char* phase, Nanoseconds time_left) {
     if (!observer_) return;
     result_.interrupted = ranks_.interrupted();
-    observer_({i, phase, std::min(time_left, std::max(ranks_.remaining(), 0.0))}, result_);
+    observer_({phase, std::min(time_left, std::max(ranks_.remaining(), 0.0))}, result_);
   }
 
   void compare_hashes() {
@@ -164,7 +164,7 @@ class PlanBenchmark {
     if (cases_[i].failure.empty() && ranks_.remaining() <= 2 * baseline_time())
       return end_for_budget(i);
     timed_[i].verify(twin_of(i));
-    report(i, "verifying", ranks_.remaining());
+    report("verifying", ranks_.remaining());
   }
 
   void turn_to_compute_alone() {
@@ -218,7 +218,7 @@ class PlanBenchmark {
     if (twin != nullptr && twin->verified && twin->settled && timed_[i].has_long_steps()) return;
     timed_[i].warm_up(
         {.has_time = [&] { return ranks_.remaining() >= timed_[i].block_time() + reserve(); },
-         .after_block = [&] { report(i, "warming up", time_left()); }});
+         .after_block = [&] { report("warming up", time_left()); }});
   }
 
   // Runs rounds of blocks in random order until every case has met its stopping rule.
@@ -269,7 +269,7 @@ class PlanBenchmark {
     const Stop stop = judge_stop(settings_.stopping, result.samples_ns,
                                  static_cast<std::size_t>(ranks_.block()), settings_.seed);
     if (stop != Stop::kContinue) result.stopped = name_of(stop);
-    report(i, "measuring", time_left());
+    report("measuring", time_left());
   }
 
   // Steady steps are all alike, so one that is as long as the median stands for them.
@@ -307,7 +307,7 @@ class PlanBenchmark {
       repeat_compute_alone();
     if (ranks_.remaining() < span_time(i)) return;
     record_spans(i);
-    report(i, "recording the timeline", time_left());
+    report("recording the timeline", time_left());
   }
 
   void observe_activity(std::size_t i) {

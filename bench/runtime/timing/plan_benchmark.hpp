@@ -25,7 +25,6 @@ struct BenchmarkResult {
 };
 
 struct BenchmarkProgress {
-  std::size_t case_index = 0;
   std::string phase;             ///< "verifying", "warming up", "measuring", "spans"
   Nanoseconds time_left_ns = 0;  ///< upper estimate for this benchmark
 };

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from mergewise_track import causes, collectives, fitted_jobs, inference, release_changes, step_parts
+from mergewise_track import causes, collectives, fitted_jobs, inference, release_changes, stalls, step_parts
 from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS
@@ -29,6 +29,7 @@ _CAUSES = {
     "recurring": "slow in some entries and fast in others since {}",
 }
 _NOISY = "too noisy, or too near the threshold: more entries may settle it"
+_STALL_ENTRIES = 16  # Stalls are counted in up to this many of the newest entries.
 _FAR_FROM_ZERO_NS = 5e6  # Earlier builds stored hyperfine's times of 0 as a problem, and those may be this long.
 
 
@@ -332,10 +333,13 @@ class _Check:
         baselines = list(map(self.baseline_of, lines))
         olds = [line.window(0, line.at(baseline) + 1) for line, baseline in zip(fits, baselines, strict=True)]
         news = [[line.details.get(line.entries[-1], NO_DETAILS)] for line in lines]
+        chance = stalls.Chance.of(olds)
         for index, row in enumerate(rows):
             if row.refitted or row.verdict != "not comparable":
-                latest = fits[index].window(0, len(fits[index].entries))[-inference.MIN_RUNS :]
-                for part in step_parts.parts_of(olds[index], news[index], row.refitted, latest):
+                recent = fits[index].window(0, len(fits[index].entries))
+                latest = recent[-inference.MIN_RUNS :]
+                is_chance = chance.explains_history(recent[-_STALL_ENTRIES:])
+                for part in step_parts.parts_of(olds[index], news[index], row.refitted, latest, is_chance):
                     tests.setdefault(part.test, {})[index] = part
         found: list[list[Row]] = [[] for _ in rows]
         for test, parts in tests.items():

@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 import msgspec
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from mergewise_track import problems
 from mergewise_track.cases import Fields, LegacyKey, Measurement, median_of, nonempty_fields
+from mergewise_track.readers import mergewise_steps
 
 NANOSECONDS = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9}
 _RATES = {"bytes_per_second": "B/s", "items_per_second": "items/s"}
@@ -21,25 +22,20 @@ class Cache(Struct):
     size: int
 
 
-class Context(Struct):
+class Context(mergewise_steps.Context):
     json_schema_version: int = 1
+    date: str = ""
     host_name: str | None = None
     num_cpus: int | None = None
     caches: list[Cache] = []
     library_version: str | None = None
     library_build_type: str | None = None
-    # mergewise_steps adds these.
-    mergewise_device: str | None = None
-    mergewise_compute: str | None = None
-    mergewise_hosts: str | None = None
-    mergewise_link: str | None = None
-    mergewise_host_names: str | None = None
-    mergewise_nccl: str | None = None
-    mergewise_version: str | None = None
 
 
 class Entry(Struct):
     name: str
+    label: str = ""
+    buckets: object = None  # A counter of mergewise_steps.
     run_name: str = ""
     aggregate_name: str = ""
     family_index: int | None = None
@@ -58,6 +54,9 @@ class Entry(Struct):
 class Document(Struct):
     benchmarks: list[Entry]
     context: Context = msgspec.field(default_factory=Context)
+    # The cases of mergewise_steps that failed have no row, but a reason here.
+    mergewise_failed: dict[str, str] = {}
+    mergewise_cases: dict[str, mergewise_steps.Case] = {}
 
 
 def _by_benchmark(runs: list[Entry]) -> Iterator[tuple[str, int, list[Entry]]]:
@@ -128,10 +127,17 @@ def _software(context: Context) -> Fields:
             "Google Benchmark": context.library_version,
             "build": context.library_build_type,
             "host names": context.mergewise_host_names if context.mergewise_host_names != context.host_name else None,
-            "NCCL": context.mergewise_nccl,
-            "mergewise": context.mergewise_version,
+            **mergewise_steps.software_of(context),
         }
     )
+
+
+def _with_run_id(case: Measurement, context: Context) -> Measurement:
+    """The host and the start identify a run, so that a history does not take an old file for a new night."""
+    if not context.date:
+        return case
+    runs = {f"{context.host_name} {context.date}": case.value or 0}
+    return replace(case, details=structs.replace(case.details, runs=runs))
 
 
 def measurements(raw: dict[str, object]) -> list[Measurement]:
@@ -140,14 +146,22 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
     if context.json_schema_version != 1:
         raise ValueError(f"its json_schema_version is {context.json_schema_version}, expected 1: update Mergewise")
     machine, software = _machine(context), _software(context)
-    found = []
+    found = [
+        Measurement({"name": name}, None, "ns", machine, software, problems.failed(why))
+        for name, why in document.mergewise_failed.items()
+    ]
     for name, number, runs in _by_benchmark(document.benchmarks):
         for case in _of_benchmark(name, runs, machine, software):
+            if context.mergewise_version:
+                words = {word for run in runs for word in run.label.split()}
+                case = mergewise_steps.with_details(
+                    case, context, document.mergewise_cases.get(name), words, runs[0].buckets
+                )
             numbered = {"name": f"{name} ({number}){case.fields['name'].removeprefix(name)}"}
             found.append(
                 case if number == 1 else replace(case, fields=numbered, legacy=LegacyKey(case.fields, machine))
             )
-    return found
+    return [_with_run_id(case, context) for case in found]
 
 
 def died(text: str) -> bool:

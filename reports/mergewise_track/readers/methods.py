@@ -109,6 +109,11 @@ def work_of(case: Case, result: Result, config: Config, profile: Profile | None)
     return _latest(result.method, changes)
 
 
+def work_of_steps(method: int, has_real_gemms: bool) -> int:
+    """The same for `mergewise_steps`, which did not exist before OWN_PRIORITIES."""
+    return _latest(method, {Method.OWN_OPERANDS: has_real_gemms})
+
+
 def calibration_load_of(method: int, on_gpus: bool) -> int:
     """The aspect is the layers beside which collectives are calibrated. LANGUAGE_LOSS shortened those of a GPU."""
     return _latest(method, {Method.LANGUAGE_LOSS: on_gpus, Method.OWN_OPERANDS: True})

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/steps/step_notes.hpp"
+
+#include "bench/core/text.hpp"
+#include "bench/result/case_labels.hpp"
+#include "bench/steps/library_flags.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+// Returns whether the text was new.
+bool append_new(std::vector<std::string>& texts, const std::string& text) {
+  const bool is_new = std::ranges::count(texts, text) == 0;
+  if (is_new) texts.push_back(text);
+  return is_new;
+}
+
+}  // namespace
+
+std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& row) {
+  std::vector<std::string> words = row.flags;
+  // The library chooses the number of steps, and the context has what holds for all cases.
+  for (const char* flag : {"few_samples", "link_emulated", "one_host"}) std::erase(words, flag);
+  if (is_notably_slowed(row.hidden, row.compute_slowdown)) words.emplace_back("slower_compute");
+  for (const Finding& finding : record.findings) {
+    if (finding.must_fix) append_new(words, finding.kind);
+  }
+  if (row.missed_ratio) words.push_back(fmt::format("missed_ratio:{:.2f}", *row.missed_ratio));
+  if (row.link_slowed_by) words.push_back(fmt::format("link_slowed:{:.1f}x", *row.link_slowed_by));
+  if (row.time_scale.value_or(1) != 1)
+    words.push_back(fmt::format("layers_scaled:{:.3g}x", row.time_scale.value()));
+  if (record.ratio_fit && record.ratio_fit->by_batch)
+    words.push_back(fmt::format("batch:{}", record.batch));
+  return words;
+}
+
+void StepNotes::add_untimed(const std::string& name, const StepOutcome& outcome) {
+  if (untimed_.emplace(name, outcome).second)
+    fmt::print(stderr, "mergewise: {}: {}\n", name, outcome.text());
+}
+
+void StepNotes::add_timed(const std::string& name, const CaseRecord& record, const CaseRow& row,
+                          bool is_fitted) {
+  Timed& timed = timed_[name];
+  // The library first tries fewer steps, and reports none of those tries.
+  if (timed.steps != record.samples_ns.size()) {
+    timed = {
+        .plan_hash = record.plan_hash, .is_fitted = is_fitted, .steps = record.samples_ns.size()};
+  }
+  for (const std::string& word : label_words(record, row)) append_new(timed.words, word);
+  for (const Finding& finding : record.findings) warn(finding.sentence());
+  if (!record.not_used.empty()) warn(fmt::format("In {}: {}.", name, record.not_used));
+  if (record.account && !record.account->objection.empty())
+    warn(fmt::format("In {}, {}.", name, record.account->objection));
+}
+
+void StepNotes::warn(const std::string& sentence) {
+  if (append_new(warnings_, sentence)) fmt::print(stderr, "mergewise: warning: {}\n", sentence);
+}
+
+std::string StepNotes::pooled_label(const std::string& name) const {
+  return join(timed_.at(name).words, " ");
+}
+
+nlohmann::json StepNotes::to_json() const {
+  nlohmann::json failed = nlohmann::json::object();
+  for (const auto& [name, outcome] : untimed_) {
+    if (outcome.kind == StepOutcome::Kind::kFailed)
+      failed[name + kManualTimeSuffix] = outcome.reason;
+  }
+  nlohmann::json cases = nlohmann::json::object();
+  for (const auto& [name, timed] : timed_)
+    cases[name + kManualTimeSuffix] = {{"plan", timed.plan_hash}, {"fitted", timed.is_fitted}};
+  return {
+      {"mergewise_failed", failed}, {"mergewise_cases", cases}, {"mergewise_warnings", warnings_}};
+}
+
+}  // namespace mergewise
