@@ -3,9 +3,9 @@
 # Configures and builds one preset of CMakePresets.json into build/PRESET; the program is build/PRESET/bin/mergewise.
 # Usage: ci/build.sh [PRESET] [TARGET...]     (default: release, everything)
 # With MERGEWISE_ONE_GPU_TARGET=ON, CUDA code is compiled for this machine alone instead of for all GPUs.
-# With MERGEWISE_QUICK_BUILD=OFF, the code that no benchmark times is fully optimized too, and edited sources stay in
-# their units. Otherwise a .cpp file with uncommitted changes leaves its unit, and keeps its flags. Its first edit and its
-# commit compile the unit again, and the edits between them compile only the file.
+# With MERGEWISE_QUICK_BUILD=OFF, the code that no benchmark times is fully optimized too.
+# With MERGEWISE_EDITED_ALONE=ON, a quick build compiles each .cpp file with uncommitted changes outside its unit, so that
+# further edits compile only that file. The compiler then inlines differently: compare no times of such a build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,7 +23,9 @@ edited_sources() {
     git ls-files -z --others --exclude-standard -- '*.cpp'
   } | xargs -0 -r ls -td -- | sed -n 1,12p | paste -sd ';'
 }
-options+=("-DMERGEWISE_EDITED_SOURCES=$(edited_sources)")
+edited=''
+if [ "${MERGEWISE_EDITED_ALONE:-OFF}" = ON ]; then edited=$(edited_sources); fi
+options+=("-DMERGEWISE_EDITED_SOURCES=$edited")
 targets=()
 if [ $# -gt 0 ]; then targets=(--target "$@"); fi
 

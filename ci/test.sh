@@ -3,7 +3,7 @@
 # Installs what is missing, builds, and runs a tier of tests (ci/README.md). All parts run before the verdict is given.
 # Usage: ci/test.sh              the first tier: C++ for the CPU, the program, reports and tracking (also called cpu)
 #        ci/test.sh extended     the second tier: slow gpu integration asan tsan headers
-#        ci/test.sh sample       the second tier's tests for .ci/run: those in ci/gate.toml, and those marked gated
+#        ci/test.sh sample       the second tier's tests for .ci/run: four C++ programs, ci/gate.toml, and those marked gated
 #        ci/test.sh changed [BASE]  those that the changes since BASE concern (ci/changed.py)
 #        ci/test.sh nightly      the long runs, other toolchains and the portable wheel; ci/README.md lists its parts
 #        ci/test.sh all          all three tiers
@@ -143,18 +143,36 @@ sanitized() {
   cpp_tests "$1" "$2" -L "^tests/($names)(/|\$)"
 }
 
+has_gpu_module() { [ -e "$MERGEWISE_BUILD/lib/mergewise_gpu.so" ]; }
+nccl_step=tests/emulation/cli/test_several_gpus.py::test_a_step_over_nccl_is_verified
+# Prints what the first tier does not test.
+left_out() {
+  if has_gpu_module; then
+    echo "test: of the GPU code, this ran only one step over a mock of NCCL. \`ci/test.sh emulated\` runs the rest without a GPU."
+  else
+    echo "test: no GPU code ran, because the build found no CUDA toolkit with NCCL. With them, run \`ci/test.sh emulated\`."
+  fi
+  echo "test: \`ci/test.sh extended\` adds the slow tests, PyTorch, launchers and sanitizers, and \`ci/gpu_check.sh\` tests real GPUs."
+}
+
 # The C++ tests are compiled in the time that the program's tests spend waiting.
 cpu_part() {
   built cpu ci/build.sh release mergewise micro_planners || return
-  background cpu.build ci/build.sh release cpu_tests
+  background cpu.build ci/build.sh release cpu_tests emulated_program
   python_tests cpu -m first_tier "${overlapped[@]}" tests/cli tests/tracking
   background cpu.reports "${pytest[@]}" -m first_tier python/tests reports/tests
-  if built cpu await cpu.build; then cpp_tests cpu release-cpu; fi
+  if built cpu await cpu.build; then
+    cpp_tests cpu release-cpu
+    if has_gpu_module; then python_tests cpu "$nccl_step"; fi
+  fi
   run cpu "$pytest_verdict" await cpu.reports
 }
 sample_part() {
-  local listed tests
-  built sample ci/build.sh release mergewise emulated_program || return
+  local listed tests program programs=(unit_calibration unit_kernels unit_control unit_papers)
+  built sample ci/build.sh release mergewise emulated_program "${programs[@]}" || return
+  for program in "${programs[@]}"; do
+    run sample '^\[ +(PASSED|FAILED) +\] [0-9]+ test' "build/release/bin/$program" --gtest_brief=1
+  done
   if ! listed=$(counted sample .venv/bin/python ci/gate.py); then
     report sample 1 "FAILED: the check of ci/gate.toml"
     return
@@ -393,6 +411,7 @@ echo
 printf '%s\n' "${summary[@]}"
 python3 ci/support/count_skips.py "$logs"
 echo "test: took $SECONDS s"
+if [ "${parts[*]}" = cpu ]; then left_out; fi
 if [ "$failed" = yes ]; then
   echo "test: FAILED"
   exit 1

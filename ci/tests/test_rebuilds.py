@@ -30,15 +30,21 @@ def build(repository):
     def objects():
         return {(file.name, file.stat().st_mtime_ns) for file in repository.root.glob("build/release/bench/**/*.o")}
 
-    def run(quick="ON"):
+    def run(quick="ON", alone="ON"):
         before = objects()
-        subprocess.run(
-            ["ci/build.sh"], cwd=repository.root, check=True, env={**os.environ, "MERGEWISE_QUICK_BUILD": quick}
-        )
+        variables = {"MERGEWISE_QUICK_BUILD": quick, "MERGEWISE_EDITED_ALONE": alone}
+        subprocess.run(["ci/build.sh"], cwd=repository.root, check=True, env=os.environ | variables)
         return {name.split(".")[0] for name, _ in objects() - before}
 
     assert run() == {"unity_0_cxx"}
     return run
+
+
+def test_by_default_a_build_is_the_same_before_and_after_a_commit(repository, build):
+    repository.write(f"bench/parts/{NAMES[3]}", "int first;\n")
+    assert build(alone="") == {"unity_0_cxx"}
+    repository.commit()
+    assert build(alone="") == set()
 
 
 def test_an_edited_source_is_compiled_alone_until_it_is_committed(repository, build):

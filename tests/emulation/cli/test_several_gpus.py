@@ -14,6 +14,13 @@ from strategy_ids import REPLAYABLE
 ENDLESS = {"block": 2, "max": 100000, "target": 1e-9}
 
 
+def test_a_step_over_nccl_is_verified(machine):
+    """The first tier runs this test too."""
+    machine.run(ranks=[2], strategies=["mg_wfbp"], compute={"mode": "gemm"}, PTX_GPUS="2", PTX_CALLS=".")
+    assert machine.verified() == {("mg_wfbp", "none")}
+    assert "ncclAllReduce" in {name for _, name in machine.calls(1)}
+
+
 @pytest.mark.parametrize(
     "keys",
     [
