@@ -83,10 +83,12 @@ void write_reproduction(const std::filesystem::path& file, const std::string& te
 void print_reproductions(const std::vector<Reproduction>& papers, bool tables) {
   fmt::print("{}", claims_text(papers));
   const std::string legend = fmt::format(
-      "\nOur figures are predictions, and count as reproduced within {:.0f} %. \"Does not hold\" "
-      "means that the paper's own model contradicts the claim. Where an input is fitted to the "
-      "authors' results, agreement is no independent proof.\n",
-      100 * kReproducedWithin);
+      "\nOur figures are predictions, so a miss speaks against our model and not against the "
+      "paper. A speed-up is reproduced if its gain, the speed-up less 1, is within {:.0f} % of the "
+      "paper's, and any other figure within {:.0f} %. \"Does not hold\" means that the paper's own "
+      "model contradicts the claim. Where an input is fitted to the authors' results, agreement is "
+      "no independent proof.\n",
+      100 * kGainReproducedWithin, 100 * kReproducedWithin);
   fmt::print("{}", wrap_lines(legend, output_columns()));
   if (tables) {
     for (const Reproduction& paper : papers) fmt::print("\n\n{}", text_of(paper));

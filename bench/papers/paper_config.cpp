@@ -6,8 +6,6 @@
 
 #include <fmt/format.h>
 
-#include <cmath>
-
 namespace mergewise {
 namespace {
 
@@ -64,10 +62,9 @@ Claim PaperConfig::claim(const std::string& key, const OurResult& ours) const {
 }
 
 Claim PaperConfig::speed_up_claim(const std::string& key, double ours) const {
-  const double error = ours / claimed_value(key) - 1;
-  return claim(key, {.figure = fmt::format("{:.2f} times as fast", ours),
-                     .difference = change_text(error),
-                     .verdict = verdict_by_errors(std::abs(error), std::abs(error))});
+  const double claimed = claimed_value(key);
+  if (claimed <= 1) root_.at("claims").at(key).at("value").fail("expected a speed-up above 1");
+  return claim(key, judge_speed_up(ours, claimed));
 }
 
 double PaperConfig::claimed_value(const std::string& key) const {
@@ -103,18 +100,17 @@ std::optional<std::filesystem::path> PaperInputs::find(const std::string& file,
                                                        const std::string& part,
                                                        Reproduction& paper) const {
   if (!reference) {
-    paper.not_run.push_back(fmt::format(
-        "{}: needs {}, which is not part of Mergewise: create it as docs/reference/papers.md "
-        "describes, and give its directory with --reference or MERGEWISE_REFERENCE",
-        part, file));
+    paper.not_run.push_back(
+        fmt::format("{}: needs {}, which is not part of Mergewise: create it as docs/papers.md "
+                    "describes, and give its directory with --reference or MERGEWISE_REFERENCE",
+                    part, file));
     return std::nullopt;
   }
   const std::filesystem::path path = *reference / file;
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(path, ignored)) {
-    paper.not_run.push_back(
-        fmt::format("{}: {} is not there: create it as docs/reference/papers.md describes", part,
-                    path.string()));
+    paper.not_run.push_back(fmt::format(
+        "{}: {} is not there: create it as docs/papers.md describes", part, path.string()));
     return std::nullopt;
   }
   return path;

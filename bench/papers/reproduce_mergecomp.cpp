@@ -214,6 +214,7 @@ std::vector<Claim> mergecomp_claims(const PaperConfig& config, const MergecompMa
       config.speed_up_claim("miss", missed.merged / missed.layer_wise)};
   for (Claim& claim : claims)
     claim.fitted += fmt::format(" ({:g} us)", machine.operation_ns() / 1e3);
+  claims.push_back(config.claim("convergence", untested_convergence()));
   return claims;
 }
 

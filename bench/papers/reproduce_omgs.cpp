@@ -207,6 +207,7 @@ Reproduction reproduce_omgs(const PaperInputs& inputs) {
   Reproduction paper = config.begin();
   paper.tables.push_back(planner_costs_table(config.root(), inputs));
   add_published_omgs(config, inputs, paper);
+  paper.claims.push_back(config.claim("convergence", untested_convergence()));
   return paper;
 }
 

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <cmath>
 #include <map>
 
 namespace mergewise {
@@ -141,6 +142,21 @@ const char* name_of(ClaimVerdict verdict) {
 ClaimVerdict verdict_by_errors(double median_error, double largest_error) {
   if (largest_error <= kReproducedWithin) return ClaimVerdict::kReproduced;
   return median_error <= kReproducedWithin ? ClaimVerdict::kPartly : ClaimVerdict::kNotReproduced;
+}
+
+OurResult judge_speed_up(double ours, double claimed) {
+  const double error = (ours - 1) / (claimed - 1) - 1;
+  const bool agrees = std::abs(error) <= kGainReproducedWithin;
+  return {.figure = fmt::format("{:.2f} times as fast", ours),
+          .difference = fmt::format("our gain is {:.0f} % {}", 100 * std::abs(error),
+                                    error < 0 ? "smaller" : "larger"),
+          .verdict = agrees ? ClaimVerdict::kReproduced : ClaimVerdict::kNotReproduced};
+}
+
+OurResult untested_convergence() {
+  return {.figure = "not tested at the paper's scale",
+          .difference = "docs/papers.md has a small experiment",
+          .verdict = ClaimVerdict::kUntested};
 }
 
 json to_json(const std::vector<Reproduction>& papers) {

@@ -37,8 +37,10 @@ enum class ClaimVerdict { kReproduced, kPartly, kNotReproduced, kRefuted, kUntes
 /// Returns "reproduced", "partly reproduced", "not reproduced", "does not hold" or "not tested".
 [[nodiscard]] const char* name_of(ClaimVerdict verdict);
 
-/// The largest relative error with which a figure counts as reproduced.
+/// The largest relative error with which a figure counts as reproduced, unless it is a speed-up.
 inline constexpr double kReproducedWithin = 0.1;
+/// The same for the gain of a speed-up, which is the speed-up less 1.
+inline constexpr double kGainReproducedWithin = 0.2;
 /// Judges one or several figures by the median and the largest of their absolute relative errors.
 [[nodiscard]] ClaimVerdict verdict_by_errors(double median_error, double largest_error);
 
@@ -48,6 +50,11 @@ struct OurResult {
   std::string difference;
   ClaimVerdict verdict = ClaimVerdict::kUntested;
 };
+
+/// Judges our speed-up by its gain. `claimed` must be above 1.
+[[nodiscard]] OurResult judge_speed_up(double ours, double claimed);
+/// Returns what we have for a claim that compressed training converges like dense training.
+[[nodiscard]] OurResult untested_convergence();
 
 /// A claim of a paper, compared with our result.
 struct Claim {

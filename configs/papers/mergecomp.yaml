@@ -100,3 +100,8 @@ claims:
     value: 3.26
     fitted: "the link to their FP32 run, and the time of a compressor's operation to their ResNet-101 runs"
     cause: "OneBit has the most operations, so one cost for all of them overstates its layer-wise step. On 8 GPUs, our merged steps are also too short for most compressors."
+  convergence:
+    what: "Accuracy of a training with merged compression"
+    claimed: "no loss of accuracy"
+    fitted: "nothing"
+    cause: "A replay has synthetic gradients, and trains nothing. The buckets decide which values a sparsifier sends, so they can change the result."

@@ -47,3 +47,8 @@ claims:
     value: 1.29
     fitted: "both passes, the selection and the link to their run with one bucket"
     cause: "The long backward pass hides nearly all communication in our model. The authors still had 194 ms exposed, and their figures do not say why."
+  convergence:
+    what: "Accuracy of a training with merged top-k"
+    claimed: "converges nearly like dense training"
+    fitted: "nothing"
+    cause: "A replay has synthetic gradients, and trains nothing. The buckets decide which values a sparsifier sends, so they can change the result."

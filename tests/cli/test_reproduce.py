@@ -51,7 +51,7 @@ def test_an_unknown_paper_is_refused_with_the_valid_ones(program):
 
 def test_the_terminal_has_only_the_claims_unless_it_is_asked(program):
     short, long = (program.run("reproduce", "omgs", *flags).stdout for flags in ((), ("--tables",)))
-    assert "fitted to their results" in short and "Inception-v4" in short and len(short.splitlines()) < 15
+    assert "fitted to their results" in short and "Inception-v4" in short and len(short.splitlines()) < 20
     assert long.startswith(short.partition("\n\n")[0]) and "Assumed:" in long
 
 
@@ -62,6 +62,11 @@ def test_each_claim_has_its_verdict_and_its_figures_in_the_first_output(program)
     verdicts = {claimed: claim["verdict"] for claimed, claim in claims.items()}
     assert verdicts["optimal buckets"] == "does not hold" and verdicts["99 %"] == "reproduced"
     assert verdicts["1.31 times as fast"] == "reproduced" and verdicts["3.26 times as fast"] == "not reproduced"
+    # What counts is the gain: 1.30 for 1.20 misses it by half, and 4.23 for 3.83 by a seventh.
+    assert verdicts["1.20 times as fast"] == "not reproduced" and verdicts["3.83 times as fast"] == "reproduced"
+    assert claims["1.20 times as fast"]["difference"].endswith("larger")
+    assert claims["1.31 times as fast"]["difference"].endswith("smaller")
+    assert verdicts["converges nearly like dense training"] == verdicts["no loss of accuracy"] == "not tested"
     shown = program.run(*words, MERGEWISE_REFERENCE="", COLUMNS="80").stdout
     assert max(len(line) for line in shown.partition("Not run")[0].splitlines()) <= 80
     for claim in claims.values():
