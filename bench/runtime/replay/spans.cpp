@@ -167,13 +167,15 @@ RecordedIteration recorded_iteration(const std::vector<RankStamps>& ranks, std::
   return recorded;
 }
 
+// Waking a thread can take this long.
+constexpr Nanoseconds kWakeUp = 500e3;
+
 // Returns by how much a typical iteration may differ from the median of the timed steps.
 Nanoseconds tolerance(const TypicalStep& timed, const std::vector<RecordedIteration>& recorded) {
   // A pause within this share of the communication changes the hidden share by at most 5 points.
   constexpr double kShareOfCommunication = 0.05;
-  // Recording itself takes some time, and so does waking a thread.
+  // Recording itself takes some time.
   constexpr double kShareOfStep = 0.005;
-  constexpr Nanoseconds kWakeUp = 500e3;
   Nanoseconds busy = std::numeric_limits<double>::infinity();
   for (const RecordedIteration& one : recorded)
     busy = std::min(busy, length(stretches_of(one.spans[0], {"wait", "transfer"})));
@@ -193,6 +195,23 @@ bool keep_typical(std::vector<RecordedIteration>& recorded, const TypicalStep& t
     return distance(one) > std::max(allowed, least);
   });
   return least <= allowed;
+}
+
+// A pause within a collective that compute hides leaves the step as long as before, and would count
+// as hidden communication.
+void drop_hidden_pauses(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
+  // Hidden time of this share of the communication changes the hidden share by under 10 points.
+  constexpr double kShareOfCommunication = 0.1;
+  const auto busy = [](const RecordedIteration& one) {
+    Nanoseconds longest = 0;
+    for (const std::vector<MeasuredSpan>& of_rank : one.spans)
+      longest = std::max(longest, length(stretches_of(of_rank, {"wait", "transfer"})));
+    return longest;
+  };
+  const Nanoseconds least = busy(*std::ranges::min_element(recorded, {}, busy));
+  const Nanoseconds allowed = std::max({timed.noise_ns, kShareOfCommunication * least, kWakeUp});
+  std::erase_if(recorded,
+                [&](const RecordedIteration& one) { return busy(one) > least + allowed; });
 }
 
 constexpr std::size_t kSpanNumbers = 8;
@@ -253,7 +272,10 @@ SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
   for (std::size_t k = ranks[0].first_counted(); k < ranks[0].iterations.size(); ++k)
     recorded.push_back(recorded_iteration(ranks, k));
   SpanSummary summary;
-  if (timed) summary.is_typical = keep_typical(recorded, *timed);
+  if (timed) {
+    summary.is_typical = keep_typical(recorded, *timed);
+    drop_hidden_pauses(recorded, *timed);
+  }
   for (const RecordedIteration& one : recorded) {
     for (std::size_t r = 0; r < ranks.size(); ++r)
       add_breakdown(summary.breakdown, one.spans[r], one.lengths_ns[r]);

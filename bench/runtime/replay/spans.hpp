@@ -42,7 +42,8 @@ struct TypicalStep {
 };
 
 /// A pause in an iteration counts as exposed communication. So this describes only the iterations
-/// that are as long as the timed steps, or else the one that comes closest.
+/// that are as long as the timed steps, or else the one that comes closest. It also leaves out
+/// those whose collectives took clearly longer than in another, although compute hid that.
 struct SpanSummary {
   Breakdown breakdown;              ///< mean over ranks and iterations; observer_ns is left 0
   std::vector<MeasuredSpan> spans;  ///< of all ranks, of the iteration of median length

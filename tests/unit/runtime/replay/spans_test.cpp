@@ -178,6 +178,15 @@ TEST(Spans, AnIterationWithAPauseIsLeftOut) {
   EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 40e6);
 }
 
+TEST(Spans, APauseThatComputeHidesIsLeftOutToo) {
+  RankStamps stamps = paused_by({0, 0, 0});
+  for (IterationStamps& one : stamps.iterations) one.spans[3].end = 170'000'000;
+  stamps.iterations[1].spans[3].end = 195'000'000;
+  const SpanSummary summary = summarize_spans({stamps}, TypicalStep{310e6, 0});
+  EXPECT_EQ(summary.iterations_ns.size(), 2U);
+  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 10e6);
+}
+
 TEST(Spans, WithoutATypicalIterationTheClosestOneCounts) {
   const SpanSummary summary = summarize_spans({paused_by({150, 30})}, TypicalStep{310e6, 0});
   EXPECT_FALSE(summary.is_typical);
