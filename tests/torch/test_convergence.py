@@ -182,3 +182,9 @@ def test_the_page_fits_and_draws_each_variant_over_steps_and_time(commands, widt
 def test_debians_data_is_found(tmp_path):
     launch(["-m", "mergewise_torch.convergence", "--steps", 10, "--optimizer", "sgd", "--out", tmp_path])
     assert (tmp_path / "table.md").read_text().count("\n| dense | ") == 2
+
+
+def test_the_experiment_on_buckets_sends_from_each_planned_bucket():
+    launch(
+        [HELPERS / "convergence_buckets.py", os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")]
+    )

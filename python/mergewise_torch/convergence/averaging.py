@@ -5,6 +5,7 @@ tests/torch/test_convergence.py compares every class here with the hook that it 
 """
 
 from abc import ABC, abstractmethod
+from itertools import accumulate
 
 import numpy as np
 import torch
@@ -108,6 +109,20 @@ class _MergewiseHook(Averaging):
         self.codec.decompress(self.messages[0], mean, iteration=step)
 
 
+class _InBuckets(Averaging):
+    """Simulates that hook with several buckets, each of which is compressed by itself."""
+
+    def __init__(self, variant: Variant, shapes: list[torch.Size], ranks: int, seed: int) -> None:
+        ends = list(accumulate(variant.buckets))
+        buckets = [shapes[end - count : end] for end, count in zip(ends, variant.buckets, strict=True)]
+        self.sizes = [sum(shape.numel() for shape in bucket) for bucket in buckets]
+        self.hooks = [_MergewiseHook(variant, bucket, ranks, seed) for bucket in buckets]
+
+    def average(self, step: int, gradients: torch.Tensor, mean: torch.Tensor) -> None:
+        for hook, own, own_mean in zip(self.hooks, gradients.split(self.sizes, 1), mean.split(self.sizes), strict=True):
+            hook.average(step, own, own_mean)
+
+
 class _TwoRounds(Averaging):
     """Simulates the flat all-reduce of int8 or int4, whose result does not depend on the buckets."""
 
@@ -125,6 +140,8 @@ def averaging(variant: Variant, weights: list[torch.nn.Parameter], ranks: int, s
     shapes = [weight.shape for weight in weights]
     if variant.bits:
         return _TwoRounds(variant.bits, weights, ranks, seed)
+    if variant.buckets:
+        return _InBuckets(variant, shapes, ranks, seed)
     if variant.compressor:
         return _MergewiseHook(variant, shapes, ranks, seed)
     if variant == variants.POWER_SGD:

@@ -43,8 +43,25 @@ class Ranks:
         output_grads = torch.autograd.grad(loss * self.count, [output for _, _, output in calls])
         with torch.no_grad():
             for (layer, layer_input, _), output_grad in zip(calls, output_grads, strict=True):
-                self._write(layer, layer_input, output_grad.reshape(self.count, -1, output_grad.shape[-1]))
+                if isinstance(layer, nn.Conv2d | nn.GroupNorm):
+                    self._write_on_images(layer, layer_input, output_grad)
+                else:
+                    self._write(layer, layer_input, output_grad.reshape(self.count, -1, output_grad.shape[-1]))
         return float(loss.detach())
+
+    def _write_on_images(
+        self, layer: nn.Conv2d | nn.GroupNorm, layer_input: torch.Tensor, output_grad: torch.Tensor
+    ) -> None:
+        all_but_channels = (0, 2, 3)
+        for rank, (own, grad) in enumerate(
+            zip(layer_input.chunk(self.count), output_grad.chunk(self.count), strict=True)
+        ):
+            if isinstance(layer, nn.Conv2d):
+                weight = nn.grad.conv2d_weight(own, layer.weight.shape, grad, layer.stride, layer.padding)
+            else:
+                weight = functional.group_norm(own, layer.num_groups, eps=layer.eps).mul_(grad).sum(all_but_channels)
+            self._of[layer.weight][rank].copy_(weight)
+            self._of[layer.bias][rank].copy_(grad.sum(all_but_channels))
 
     def _write(self, layer: nn.Module, layer_input: torch.Tensor, output_grad: torch.Tensor) -> None:
         weight = self._of[layer.weight]

@@ -81,6 +81,20 @@ class Images(Task):
         return self._scaled(self.pixels.index_select(0, chosen)), self.labels[chosen].long()
 
 
+class ConvolvedImages(Images):
+    """This model has enough tensors for the strategies' buckets to differ. It is tested on all test images."""
+
+    name, title, batch = "convolved_images", "Convolutional network on images", 32
+    HELD_OUT = 10_000
+
+    def _model(self) -> nn.Module:
+        layers: list[nn.Module] = [nn.Unflatten(1, (1, data.SIDE, data.SIDE))]
+        for inputs, outputs in ((1, 16), (16, 16), (16, 32), (32, 32), (32, 64), (64, 64)):
+            convolution = nn.Conv2d(inputs, outputs, 3, stride=1 if inputs == outputs else 2, padding=1)
+            layers += [convolution, nn.GroupNorm(4, outputs), nn.ReLU()]
+        return nn.Sequential(*layers, nn.AvgPool2d(2), nn.Flatten(), nn.Linear(64 * 2 * 2, data.CLASSES))
+
+
 class _Block(nn.Module):
     HEADS = 2
 

@@ -13,6 +13,7 @@ class Variant:
     name: str
     compressor: str | None = None  # This is our hook's argument. Dense steps and PyTorch's hooks have none.
     apart: bool = False
+    buckets: tuple[int, ...] = ()  # The number of tensors in each bucket, from the first layer on. Empty means one.
 
     @property
     def id(self) -> str:
