@@ -49,6 +49,7 @@ nav:
   - Guide:
       - tutorial.md
       - running.md
+      - papers.md
       - clusters.md
       - report.md
       - nsight.md
@@ -80,8 +81,6 @@ nav:
       - reference/environment.md
       - reference/clusters.md
       - reference/tracking.md
-      - reference/microbenchmarks.md
       - reference/python.md
-      - reference/papers.md
       - reference/glossary.md
       - reference/upgrading.md

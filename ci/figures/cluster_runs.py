@@ -6,7 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from figure_runs import TORCH_PYTHON, Json, RunRejected
+from figure_runs import PROGRAM, TORCH_PYTHON, Json, RunRejected
 from tutorial_page import ROOT
 
 # Each cluster has its hosts, its ranks per host, its link, its TCP, and the rows of ci/compression_steps.sh to time.
@@ -60,6 +60,10 @@ def time_to_loss(record: Json) -> None:
     """The losses do not depend on the machine's speed, so those in out/convergence are used again."""
     chosen = [f"--variant={name}" for name in TRAINED]
     record["tables"] = on_hosts(TORCH_PYTHON, "-m", "mergewise_torch.convergence", *chosen)
+
+
+def bucket_accuracy(record: Json) -> None:
+    record["table"] = on_hosts(TORCH_PYTHON, "bench/tools/experiments/bucket_accuracy.py", "--program", PROGRAM)
 
 
 def predictions(record: Json) -> None:

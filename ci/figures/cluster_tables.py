@@ -71,12 +71,13 @@ def real_ddp(ddp: Json) -> str:
         [name, row["hosts"], row["default, ms"], row[f"{word}, ms"], row["buckets"], row[f"{word} / default"]]
         for name, word, row in (("`find_buckets`", "found", found), ("`tune`", "tuned", tuned))
     ]
-    predicted, replayed = (found[column].replace(", ", " and ") for column in ("predicted, ms", "replayed, ms"))
+    predicted, replayed = (
+        max(map(int, re.findall(r"[-+](\d+)\s%", found[column]))) for column in ("predicted, ms", "replayed, ms")
+    )
     remarks = wrapped(
-        f"For `find_buckets`, the default and the chosen step were predicted as {predicted}, and replayed as "
-        f"{replayed}. These times are in ms, with their deviations from the real steps. `tune` searched for "
-        f"{tuned['steps']} steps, which took {tuned['search / default']} times as long as default steps, with an "
-        f"overhead of {tuned['search overhead']}."
+        f"The predictions of `find_buckets` were within {predicted} % of the real steps, and the replay within "
+        f"{replayed} %. `tune` searched for {tuned['steps']} steps, and the training waited for "
+        f"{tuned['search overhead']} of that time."
     )
     head = ["function", "hosts", "default, ms", "chosen, ms", "buckets", "chosen / default"]
     return f"{table(head, rows)}\n\n{remarks}"

@@ -23,6 +23,7 @@ from tutorial_page import steps_of, with_outputs
 
 MEASURING_STEPS = (
     "demo",
+    "papers_real",
     "papers_ranking",
     "standard",
     "standard_compressed",
@@ -32,6 +33,7 @@ MEASURING_STEPS = (
     "ddp",
     "step_times",
     "time_to_loss",
+    "bucket_accuracy",
     "predictions",
     "real_training",
     "papers",
@@ -40,6 +42,8 @@ ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX
 COMPRESSED_JOBS = "docs/measurements/standard_compressed.csv"
 # These parts are the same on every machine, so they name none.
 PREDICTED_PARTS = ("not ranked", "latencies")
+# All other measured parts are in docs/results.md.
+PARTS_ELSEWHERE = {"docs/validation.md": ("diagnosed",), "docs/papers.md": ("papers", "bucket accuracy")}
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 # The tutorial leaves these lines out.
@@ -58,8 +62,10 @@ def write(out: Path, root: Path) -> None:
             machine = machine_line(records[step])
             is_usual = set(machine.replace(units.NBSP, " ").split(", ")) <= set(usual.split(", "))
             results[name] = make(records[step]) + ("" if is_usual or name in PREDICTED_PARTS else f"\n\n{machine}")
+    tutorial = _tutorial(root / "docs/tutorial.md", records)
     pages = {
-        "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
+        "docs/tutorial.md": tutorial,
+        "README.md": _filled(root / "README.md", {"demo": _demo_lines(tutorial)}),
         "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)}),
     }
     if "standard_compressed" in records:
@@ -68,14 +74,16 @@ def write(out: Path, root: Path) -> None:
         result = records["demo"]["result"]
         check_undisturbed(result)
         pages["docs/sample-report.html"] = demo_files.sample_report(result)
-    validation = {"diagnosed": results.pop("diagnosed")} if "diagnosed" in results else {}
-    pages["docs/validation.md"] = _filled(root / "docs/validation.md", validation)
+    for page, names in PARTS_ELSEWHERE.items():
+        pages[page] = _filled(root / page, {name: results.pop(name) for name in names if name in results})
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
-    if record := records.get("papers_ranking"):
-        launches = papers_ranking.measured_launches(out)
-        ranking = f"{papers_ranking.steps_table(PROGRAM, launches)}\n\n{machine_line(record)}"
-        pages["README.md"] = _filled(root / "README.md", {"papers ranking": ranking})
-        papers_ranking.store(launches, root)
+    for comparison in papers_ranking.COMPARISONS:
+        if record := records.get(comparison.step):
+            launches = papers_ranking.measured_launches(comparison, out)
+            ranking = f"{papers_ranking.steps_table(comparison, PROGRAM, launches)}\n\n{machine_line(record)}"
+            page = root / comparison.page
+            pages[comparison.page] = _filled(page, {comparison.part: ranking}, pages.get(comparison.page))
+            papers_ranking.store(comparison, launches, root)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")
@@ -106,6 +114,7 @@ def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
         "ddp": ("ddp", cluster_tables.real_ddp),
         "step times": ("step_times", lambda record: cluster_tables.step_times(record["clusters"])),
         "losses": ("time_to_loss", cluster_tables.losses),
+        "bucket accuracy": ("bucket_accuracy", lambda record: record["table"].strip()),
         "diagnosed": ("predictions", cluster_tables.diagnosed),
     }
 
@@ -122,8 +131,16 @@ def _tutorial(page: Path, records: Json) -> str:
     return with_outputs(text, outputs)
 
 
-def _filled(page: Path, blocks: dict[str, str]) -> str:
-    text = page.read_text(encoding="utf-8")
+def _demo_lines(tutorial: str) -> str:
+    """Returns the README's excerpt of the demo's output, which is the first output of the tutorial."""
+    printed = tutorial.partition("```text\n")[2].partition("```")[0]
+    shown = re.findall(r"(?m)^(?:strategy|deferred_gather|mg_wfbp|ddp|wfbp)  .*", printed)
+    return "\n".join(["```text", *(re.sub(r" +\[\d\]$", "", line) for line in shown), "```"])
+
+
+def _filled(page: Path, blocks: dict[str, str], text: str | None = None) -> str:
+    """`text` stands for the page if other parts of it were filled already."""
+    text = text or page.read_text(encoding="utf-8")
     for name, block in blocks.items():
         before, begin, rest = text.partition(f"<!-- ci/figures.sh: {name} -->\n")
         _, end, after = rest.partition("<!-- end -->\n")

@@ -17,7 +17,9 @@ import tutorial_page
 from figure_runs import check_undisturbed, idle_cores
 from tutorial_page import EXCERPT, ROOT, excerpt_of
 
-PAGES = ("running.md", "clusters.md", "report.md", "nsight.md", "models.md")
+PAGES = ("running.md", "clusters.md", "report.md", "nsight.md", "models.md", "advice.md", "pytorch.md")
+# Only this section of these pages belongs to the guide.
+_SECTIONS = {"advice.md": "The ranking on your cluster", "pytorch.md": "Buckets from a benchmark"}
 _EXAMPLE = re.compile(EXCERPT + r"```sh\n(?P<command>[^`]*)```\n\n```text\n(?P<shown>.*?)```", re.DOTALL)
 
 
@@ -26,6 +28,12 @@ class Example:
     command: str
     excerpt: str | None
     shown: str
+
+
+def guide_of(name: str) -> str:
+    """Returns the text of a page whose examples run here."""
+    page = (ROOT / "docs" / name).read_text(encoding="utf-8")
+    return page.split(f"\n## {_SECTIONS[name]}\n")[1].partition("\n## ")[0] if name in _SECTIONS else page
 
 
 def examples_of(page: str) -> list[Example]:
@@ -73,8 +81,8 @@ def rewrite(out: Path, program: Path, nsys: Path, busy: bool, names: Sequence[st
             directory = out.resolve() / "guide" / Path(name).stem
             shutil.rmtree(directory, ignore_errors=True)
             directory.mkdir(parents=True)
-            page = (ROOT / "docs" / name).read_text(encoding="utf-8")
-            pages[name] = with_outputs(page, outputs_of(page, directory, program, nsys))
+            page, guide = (ROOT / "docs" / name).read_text(encoding="utf-8"), guide_of(name)
+            pages[name] = page.replace(guide, with_outputs(guide, outputs_of(guide, directory, program, nsys)))
             if not busy:
                 _check_measurements(directory)
     for name, page in pages.items():

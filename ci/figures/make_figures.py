@@ -48,7 +48,7 @@ def main() -> int:
     out = ROOT / "out/figures"
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
-        "papers_ranking": partial(papers_ranking.measure, out),
+        **{own.step: partial(papers_ranking.measure, own, out) for own in papers_ranking.COMPARISONS},
         "standard": partial(standard_runs.measure_dense, out),
         "standard_compressed": partial(standard_runs.measure, "standard_compressed", out),
         "real_gemms": partial(real_gemms.measure, out),
@@ -59,6 +59,7 @@ def main() -> int:
         "ddp": cluster_runs.ddp,
         "step_times": partial(cluster_runs.step_times, out),
         "time_to_loss": cluster_runs.time_to_loss,
+        "bucket_accuracy": cluster_runs.bucket_accuracy,
         "predictions": cluster_runs.predictions,
     }
     steps = [step for step in STEPS if step in (options.steps or STEPS)]

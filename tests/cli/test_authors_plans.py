@@ -39,7 +39,7 @@ def test_the_manual_gives_the_counts():
     cases = [case for model in MODELS for case in recorded(model)["cases"]]
     identical = Counter(case["source"] for case in cases if "differs" not in case)
     sources = json.loads((ROOT / "tests/golden/authors_plans/sources.json").read_text())
-    lines = (ROOT / "docs/validation.md").read_text().splitlines()
+    lines = (ROOT / "docs/papers.md").read_text().splitlines()
     for source, total in Counter(case["source"] for case in cases).items():
         assert any(
             sources[source]["repository"] in line and f"{identical[source]} of {total}" in line for line in lines

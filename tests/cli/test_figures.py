@@ -85,32 +85,45 @@ def test_the_scores_with_compression_follow_from_the_jobs():
             assert len(changes) == 4 and score == pytest.approx(mean_change(changes), abs=0.11)
 
 
-def test_the_readmes_table_follows_from_the_stored_launches(program):
-    shown, _, machine = generated("papers ranking", "README.md").rpartition("\n\n")
-    stored = papers_ranking.stored_launches(ROOT)
-    assert shown == papers_ranking.steps_table(program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
+@pytest.mark.parametrize("comparison", papers_ranking.COMPARISONS, ids=lambda comparison: comparison.config)
+def test_a_table_of_the_papers_follows_from_its_stored_launches(program, comparison):
+    shown, _, machine = generated(comparison.part, comparison.page).rpartition("\n\n")
+    stored = papers_ranking.stored_launches(comparison, ROOT)
+    assert shown == papers_ranking.steps_table(comparison, program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
     assert len(stored) == launches.LAUNCHES and machine.endswith("idle.")
     assert all(result["environment"]["processor"]["model"] in machine for result in stored)
 
 
-def test_the_readmes_conclusions_follow_from_the_measured_tables():
-    low, middle, high = (scores("standard")[f"ratio {ratio}"] for ratio in (1, 1.5, 2))
-    top_k = scores("standard compressed")["top-k, ratio 1"]
-    sharded = [high["fsdp param_dtype=bf16"], high["megatron param_dtype=bf16"]]
+def test_the_readmes_conclusions_follow_from_its_table():
+    (rows,) = tables_in(generated("papers_real", "README.md"))
+    changes = [[number(row[model]) for model in papers_ranking.MODELS.values()] for row in rows[1:]]
+    _, wfbp, single, mg_wfbp, _, *compressed_baselines, omgs, mergecomp = changes
+    dense_net = list(papers_ranking.MODELS).index("densenet121")
 
-    def best_buckets(own):
-        return min(own[name] for name in ("optimal", "robust", "mg_wfbp", "tuned"))
+    def elsewhere(own):
+        return own[:dense_net] + own[dense_net + 1 :]
 
-    assert best_buckets(low) < min(best_buckets(middle), best_buckets(high))
-    others = [change for model, change in dense_changes("robust", 1.5).items() if model != "densenet121"]
-    assert mean_change(others) > best_buckets(middle) / 2
-    assert all(own["deferred_gather"] < best_buckets(own) for own in (middle, high))
-    assert sorted(high.values())[:2] == sorted(sharded)
-    assert top_k["omgs"] < 0 < top_k["mergecomp max_groups=2"]
-    quoted = [low["mg_wfbp"], low["tuned"], best_buckets(middle), middle["deferred_gather"], high["deferred_gather"]]
-    quoted += [*sharded, top_k["omgs"], top_k["mergecomp max_groups=2"]]
-    conclusions = re.search(r"<!-- end -->.*?(- \*\*.*?)```", README)[1]
-    assert sorted(map(float, re.findall(r"([\d.]+) %", conclusions))) == sorted(map(abs, quoted))
+    assert all(own < min(others) for own, *others in zip(mg_wfbp, wfbp, single, strict=True))
+    assert all(own < min(0, *others) for own, *others in zip(omgs, mergecomp, *compressed_baselines, strict=True))
+    assert mergecomp[dense_net] < 0 < min(elsewhere(mergecomp))
+    quoted = [mg_wfbp[dense_net], max(map(abs, elsewhere(mg_wfbp))), max(omgs), min(omgs)]
+    quoted += [min(elsewhere(mergecomp)), max(mergecomp)]
+    conclusions = re.search(r"<!-- end --> (- \*\*.*?)\[The standard ranking", README)[1]
+    assert list(map(float, re.findall(r"(\d+)(?= %| to \d)", conclusions))) == list(map(abs, quoted))
+
+
+def test_what_the_readme_says_of_the_standard_ranking_follows_from_its_table():
+    for ratio in (1.5, 2):
+        own = scores("standard")[f"ratio {ratio}"]
+        assert own["deferred_gather"] < min(own[name] for name in ("optimal", "robust", "mg_wfbp", "tuned"))
+    assert set(sorted(own, key=own.get)[:2]) == {"fsdp param_dtype=bf16", "megatron param_dtype=bf16"}
+
+
+def test_the_readme_has_todays_prediction_for_mg_wfbp(program, tmp_path):
+    (command,) = re.findall(r"mergewise (simulate standard [^`]*) ```", README)
+    verdict = program.json(*command.split(), "--out", tmp_path, "--no-report", "--json")["verdict"]
+    (row,) = (row for row in verdict["clusters"][0]["rows"] if row["label"] == "mg_wfbp")
+    assert f"MG-WFBP is {100 * row['score']['with_slowdown']:.1f} % slower" in README
 
 
 def test_what_the_results_say_of_infiniband_follows_from_the_predictions():
@@ -151,6 +164,7 @@ def test_the_simulations_are_todays_and_only_what_was_measured_is_rewritten(prog
     monkeypatch.setattr(figure_pages, "PROGRAM", program.path)
     monkeypatch.setattr(figure_pages.cluster_tables, "real_ddp", lambda record: record["printed"])
     pages = ("README.md", "docs/results.md", "docs/validation.md", "docs/tutorial.md", "docs/advice.md")
+    pages += ("docs/papers.md",)
     (tmp_path / "docs").mkdir()
     for name in pages:
         shutil.copy(ROOT / name, tmp_path / name)

@@ -37,7 +37,7 @@ def steady_parts(output: str) -> set[str]:
 
 
 def follow(name: str, directory: Path, program: Any, nsys: Path | None = None) -> None:
-    page = text_of(name)
+    page = guide_pages.guide_of(name)
     examples = guide_pages.examples_of(page)
     assert len(examples) == page.count("```text") > 0, "every output needs its command"
     for example, output in zip(examples, guide_pages.outputs_of(page, directory, program.path, nsys), strict=True):
@@ -49,7 +49,7 @@ def follow(name: str, directory: Path, program: Any, nsys: Path | None = None) -
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("name", ["running.md", "clusters.md", "report.md", "models.md"])
+@pytest.mark.parametrize("name", [name for name in guide_pages.PAGES if name != "nsight.md"])
 def test_the_examples_print_what_the_page_shows(program: Any, tmp_path: Path, name: str) -> None:
     if "ci/cluster.sh" in text_of(name) and os.geteuid() != 0:
         skip_or_fail("emulated hosts need root")

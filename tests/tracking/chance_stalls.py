@@ -8,10 +8,7 @@ import copy
 import random
 import sys
 
-from planted_losses import STEPS, Site, checked, document, history_of_results
-
-from mergewise_track.history import ingest
-from mergewise_track.readers.mergewise_json import from_document
+from planted_losses import STEPS, Site, checked, document, from_document, history_of_results, ingest
 
 CHANCE, STALL = 0.01, 5  # One step in a hundred takes five times as long.
 

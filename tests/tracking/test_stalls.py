@@ -5,9 +5,8 @@ import random
 
 import pytest
 from chance_stalls import CHANCE, STALL, exit_codes, night
-from planted_losses import Site, checked, compared_results, document, history_of_results
-
 from mergewise_track import texts
+from planted_losses import Site, checked, compared_results, document, history_of_results
 
 SITE = Site("fixed batch")
 

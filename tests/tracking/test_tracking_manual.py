@@ -19,7 +19,7 @@ from test_examples import install, script
 
 PAGE = (ROOT / "docs/tracking.md").read_text()
 REFERENCE = (ROOT / "docs/reference/tracking.md").read_text()
-MICROBENCHMARKS = (ROOT / "docs/reference/microbenchmarks.md").read_text()
+MICROBENCHMARKS = (ROOT / "docs/google-benchmark.md").read_text().partition("\n## Microbenchmarks\n")[2]
 BLOCKS = named_blocks(PAGE)
 
 
