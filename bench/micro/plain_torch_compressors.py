@@ -24,7 +24,8 @@ class Packer:
         self.bits, of_byte = bits, 8 // bits
         self.columns = torch.zeros(-(-count // of_byte), of_byte, dtype=torch.uint8)
         self.codes = self.columns.view(-1)[:count]
-        self.packed, self.shifted = torch.zeros(2, len(self.columns), dtype=torch.uint8)
+        self.packed = torch.zeros(len(self.columns), dtype=torch.uint8)
+        self.shifted = torch.zeros_like(self.packed)
 
     def pack(self) -> Tensor:
         """Packs `codes`."""
@@ -48,7 +49,7 @@ class Plain:
         self.n = sum(sizes)
         self.k = max(1, int(density * self.n))
         self.state = None if memory == "none" else torch.zeros(self.n)
-        self.mean, self.scratch = torch.zeros(2, self.n)
+        self.mean, self.scratch = torch.zeros(self.n), torch.zeros(self.n)
         self.flags = torch.zeros(self.n, dtype=torch.bool)
         self.allocate()
 

@@ -81,8 +81,8 @@ def write(out: Path, root: Path) -> None:
         if record := records.get(comparison.step):
             launches = papers_ranking.measured_launches(comparison, out)
             ranking = f"{papers_ranking.steps_table(comparison, PROGRAM, launches)}\n\n{machine_line(record)}"
-            page = root / comparison.page
-            pages[comparison.page] = _filled(page, {comparison.part: ranking}, pages.get(comparison.page))
+            filled = pages.get(comparison.page)
+            pages[comparison.page] = _filled(root / comparison.page, {comparison.part: ranking}, filled)
             papers_ranking.store(comparison, launches, root)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")

@@ -51,8 +51,11 @@ def test_the_printed_command_repeats_every_plan_without_any_other_file(program, 
     assert program.run("run", "out/small-repeat").returncode == 0
     first = result_of(Path("it's mine"))
     for again in (result_of(Path("out", name)) for name in ("small-repeat", "small-repeat-repeat")):
-        keys = ("workload", "predicted_ns", "within_optimal")
+        keys = ("predicted_ns", "within_optimal")
         assert planned(again, *keys) == planned(first, *keys)
+        # A repetition gives the ratio that it measured, if the stored costs are far from that.
+        jobs = [[case["workload"] | {"comm_ratio": None} for case in own["cases"]] for own in (first, again)]
+        assert jobs[0] == jobs[1]
         assert (again["profiles"], again["config"], again["calibrations"]) == (first["profiles"], first["config"], [])
         assert again["cases"][0]["samples_ns"] != first["cases"][0]["samples_ns"]
 

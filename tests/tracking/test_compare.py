@@ -95,7 +95,7 @@ def test_slower_cases_come_first_and_names_stay_text_in_all_forms(mergewise, mon
     monkeypatch.setenv("GITHUB_ACTIONS", "true")
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", "summary")
     lines = mergewise("compare a b --html p.html --junit j.xml --markdown m.md").out.splitlines()
-    assert lines[-2] == "Regression: 1 slower, 1 same." and lines[3].startswith("slower")
+    assert lines[-2] == "Regression: 1 slower, 1 same." and lines[4].startswith("slower")
     assert [line[:38] for line in lines if line.startswith("::")] == [r"::error title=Mergewise::<b>|*50%25*\n"]
     assert r"&lt;b>\|\*50%\*" in Path("m.md").read_text() in Path("summary").read_text()
     assert "<b>" not in Path("p.html").read_text() and Path("p.html").read_text().count('class="old"') == 10

@@ -8,6 +8,7 @@ layer's input and its output's gradient, is computed for each rank separately.
 import torch
 from torch import nn
 from torch.nn import functional
+from torch.nn.grad import conv2d_weight
 
 from mergewise_torch.convergence.tasks import Batch, loss_of
 
@@ -57,7 +58,7 @@ class Ranks:
             zip(layer_input.chunk(self.count), output_grad.chunk(self.count), strict=True)
         ):
             if isinstance(layer, nn.Conv2d):
-                weight = nn.grad.conv2d_weight(own, layer.weight.shape, grad, layer.stride, layer.padding)
+                weight = conv2d_weight(own, layer.weight.shape, grad, layer.stride, layer.padding)
             else:
                 weight = functional.group_norm(own, layer.num_groups, eps=layer.eps).mul_(grad).sum(all_but_channels)
             self._of[layer.weight][rank].copy_(weight)

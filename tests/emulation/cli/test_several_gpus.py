@@ -16,9 +16,11 @@ ENDLESS = {"block": 2, "max": 100000, "target": 1e-9}
 
 def test_a_step_over_nccl_is_verified(machine):
     """The first tier runs this test too."""
-    machine.run(ranks=[2], strategies=["mg_wfbp"], compute={"mode": "gemm"}, PTX_GPUS="2", PTX_CALLS=".")
+    keys = {"ranks": [2], "strategies": ["mg_wfbp"], "compute": {"mode": "gemm"}, "PTX_GPUS": "2"}
+    machine.run(**keys)
     assert machine.verified() == {("mg_wfbp", "none")}
-    assert "ncclAllReduce" in {name for _, name in machine.calls(1)}
+    machine.run(**keys, PTX_TROUBLE="wrong_sums", status=3)
+    assert not machine.verified()
 
 
 @pytest.mark.parametrize(
