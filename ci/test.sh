@@ -147,6 +147,7 @@ has_gpu_module() { [ -e "$MERGEWISE_BUILD/lib/mergewise_gpu.so" ]; }
 nccl_step=tests/emulation/cli/test_several_gpus.py::test_a_step_over_nccl_is_verified
 # Prints what the first tier does not test.
 left_out() {
+  echo
   if has_gpu_module; then
     echo "test: of the GPU code, this ran only one step over a mock of NCCL. \`ci/test.sh emulated\` runs the rest without a GPU."
   else
@@ -170,9 +171,6 @@ cpu_part() {
 sample_part() {
   local listed tests program programs=(unit_calibration unit_kernels unit_control unit_papers)
   built sample ci/build.sh release mergewise emulated_program "${programs[@]}" || return
-  for program in "${programs[@]}"; do
-    run sample '^\[ +(PASSED|FAILED) +\] [0-9]+ test' "build/release/bin/$program" --gtest_brief=1
-  done
   if ! listed=$(counted sample .venv/bin/python ci/gate.py); then
     report sample 1 "FAILED: the check of ci/gate.toml"
     return
@@ -180,6 +178,9 @@ sample_part() {
   mapfile -t tests <<<"$listed"
   OMP_NUM_THREADS=1 python_tests sample -n 2 --dist loadfile "${tests[@]}"
   python_tests sample -m "$gated" "${overlapped[@]}" tests/{cli,tracking} {python,reports}/tests
+  for program in "${programs[@]}"; do
+    run sample '^\[ +(PASSED|FAILED) +\] [0-9]+ test' "build/release/bin/$program" --gtest_brief=1
+  done
 }
 slow_part() {
   built slow ci/build.sh release mergewise micro_planners || return
@@ -411,8 +412,8 @@ echo
 printf '%s\n' "${summary[@]}"
 python3 ci/support/count_skips.py "$logs"
 echo "test: took $SECONDS s"
-if [ "${parts[*]}" = cpu ]; then left_out; fi
 if [ "$failed" = yes ]; then
   echo "test: FAILED"
   exit 1
 fi
+if [ "${parts[*]}" = cpu ]; then left_out; fi

@@ -26,6 +26,8 @@ def stubbed(repository):
                          "build/newest/bin/mergewise"), "true\n"),
         "ci/without_cuda.sh": 'echo "hidden $*" >>hidden; echo "test: took 9 s"\n',
         "tests/fuzz/fuzz.py": 'echo "fuzz: all found nothing"\n',
+        **{f"build/release/bin/unit_{name}": 'echo "[  PASSED  ] 3 tests."\n'
+           for name in ("calibration", "kernels", "control", "papers")},
         "bin/ctest": 'echo "ctest $*"; echo "100% tests passed, 0 tests failed out of 7"\n',
         ".venv/bin/python": 'echo "python $*"; echo "5 passed in 0.10s"\n',
     }
@@ -41,7 +43,8 @@ def run_tests(repository, *parts, ci=""):
 
 
 def summary(done):
-    return [line.split(maxsplit=1) for line in done.stdout.split("\n\n")[-1].splitlines()]
+    (table,) = (part for part in done.stdout.split("\n\n")[1:] if "\nskipped " in part)
+    return [line.split(maxsplit=1) for line in table.splitlines()]
 
 
 @pytest.mark.parametrize("asked, parts, needs", [
@@ -114,6 +117,16 @@ def test_in_ci_a_part_fails_if_it_skips_the_tests_for_which_it_exists(stubbed, p
     assert done.returncode == code == ("FAILED: 25 tests were skipped" in done.stdout)
 
 
+@pytest.mark.parametrize("has_cuda", [False, True])
+def test_the_first_tier_runs_a_step_over_nccl_if_it_can_and_says_what_it_left_out(stubbed, has_cuda):
+    if has_cuda:
+        stubbed.write("build/release/lib/mergewise_gpu.so", "")
+    printed = run_tests(stubbed).stdout
+    last = printed.split("\n\n")[-1]
+    assert ("test_a_step_over_nccl_is_verified" in printed) == has_cuda != ("no GPU code ran" in last)
+    assert "ci/test.sh emulated" in last and "ci/test.sh extended" in last
+
+
 def test_skipped_tests_are_counted_by_reason(stubbed):
     stubbed.write(".venv/bin/python", RUNNER + 'echo "SKIPPED [2] a/test_a.py:7: no data: set X"; echo "2 skipped in 1s"\n')
     stubbed.write("log", 3 * "a.cpp:9: Skipped\nno GPU\n[  SKIPPED ] A.B (0 ms)\n" + "b.cpp:1: Skipped\n[  SKIPPED ] B.C\n")
@@ -123,7 +136,7 @@ def test_skipped_tests_are_counted_by_reason(stubbed):
 
 
 @pytest.mark.parametrize("asked, built", [
-    (["quick"], "release mergewise cpu_tests slow_tests\n"), ([], "release mergewise micro_planners\nrelease cpu_tests\n")])
+    (["quick"], "release mergewise cpu_tests slow_tests\n"), ([], "release mergewise micro_planners\nrelease cpu_tests emulated_program\n")])
 def test_the_first_tier_builds_only_its_own_tests(stubbed, asked, built):
     stubbed.write("ci/build.sh", RUNNER + 'echo "$*" >>builds\n')
     assert run_tests(stubbed, *asked).returncode == 0

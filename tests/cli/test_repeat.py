@@ -26,6 +26,11 @@ def planned(result, *more):
     ]
 
 
+def workloads(result):
+    """A repetition gives the ratio that it measured if the stored costs are far from that, so it is left out."""
+    return [case["workload"] | {"comm_ratio": None} for case in result["cases"]]
+
+
 def refusal(program, *arguments):
     done = program.run("run", *arguments)
     assert done.returncode == 2 and done.stderr.count("\n") == 1, done.stderr
@@ -53,9 +58,7 @@ def test_the_printed_command_repeats_every_plan_without_any_other_file(program, 
     for again in (result_of(Path("out", name)) for name in ("small-repeat", "small-repeat-repeat")):
         keys = ("predicted_ns", "within_optimal")
         assert planned(again, *keys) == planned(first, *keys)
-        # A repetition gives the ratio that it measured, if the stored costs are far from that.
-        jobs = [[case["workload"] | {"comm_ratio": None} for case in own["cases"]] for own in (first, again)]
-        assert jobs[0] == jobs[1]
+        assert workloads(again) == workloads(first)
         assert (again["profiles"], again["config"], again["calibrations"]) == (first["profiles"], first["config"], [])
         assert again["cases"][0]["samples_ns"] != first["cases"][0]["samples_ns"]
 
@@ -215,7 +218,8 @@ def test_a_result_and_its_files_may_move(program, make_config, monkeypatch):
     make_config(tensors=[(8000, 0.5)])  # Another model now has the measured one's path.
     monkeypatch.chdir("out")
     for result in ("../sent/result.json", "../sent/edited.json", "out/small-repeat"):
-        assert planned(program.json("run", result, "--json"), "workload") == planned(first, "workload")
+        again = program.json("run", result, "--json")
+        assert (planned(again), workloads(again)) == (planned(first), workloads(first))
 
 
 def test_all_strategies_of_a_profile_can_be_repeated(program, make_config):
