@@ -112,11 +112,19 @@ def test_the_readmes_conclusions_follow_from_its_table():
     assert list(map(float, re.findall(r"(\d+)(?= %| to \d)", conclusions))) == list(map(abs, quoted))
 
 
-def test_what_the_readme_says_of_the_standard_ranking_follows_from_its_table():
-    for ratio in (1.5, 2):
-        own = scores("standard")[f"ratio {ratio}"]
-        assert own["deferred_gather"] < min(own[name] for name in ("optimal", "robust", "mg_wfbp", "tuned"))
-    assert set(sorted(own, key=own.get)[:2]) == {"fsdp param_dtype=bf16", "megatron param_dtype=bf16"}
+def test_the_conclusions_on_the_standard_rankings_follow_from_their_tables():
+    low, middle, high = (scores("standard")[f"ratio {ratio}"] for ratio in (1, 1.5, 2))
+    top_k = scores("standard compressed")["top-k, ratio 1"]
+
+    def best_buckets(own):
+        return min(own[name] for name in ("optimal", "robust", "mg_wfbp", "tuned"))
+
+    assert best_buckets(low) < min(best_buckets(middle), best_buckets(high))
+    others = [change for model, change in dense_changes("robust", 1.5).items() if model != "densenet121"]
+    assert mean_change(others) > best_buckets(middle) / 2
+    assert all(own["deferred_gather"] < best_buckets(own) for own in (middle, high))
+    assert set(sorted(high, key=high.get)[:2]) == {"fsdp param_dtype=bf16", "megatron param_dtype=bf16"}
+    assert top_k["omgs"] < 0 < top_k["mergecomp max_groups=2"]
 
 
 def test_the_readme_has_todays_prediction_for_mg_wfbp(program, tmp_path):
