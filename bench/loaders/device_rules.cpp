@@ -40,7 +40,7 @@ std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
        "'nccl_sweep' does not go with 'device: cpu', which has Gloo: leave it out"},
       {config.graphs, "'graphs' does not go with 'device: cpu': leave it out"},
       {config.activity, "'activity' does not go with 'device: cpu': leave it out"},
-      {config.link && config.link->ranks > 0,
+      {emulates_ranks(config),
        "in 'link', 'ranks' is for a single GPU that stands for several: with 'device: cpu' write "
        "how many ranks to run as 'ranks' of the config itself"},
   };
@@ -96,6 +96,8 @@ std::vector<RuleCheck> check_gpu_rules(const RunConfig& config) {
 }
 
 }  // namespace
+
+bool emulates_ranks(const RunConfig& config) { return config.link && config.link->ranks > 0; }
 
 bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks) {
   return config.link ? can_be_emulated(nccl) : ranks > 1;

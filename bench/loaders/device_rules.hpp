@@ -30,6 +30,9 @@ struct DeviceRules {
 /// support.
 void check_device_rules(const RunConfig& config);
 
+/// Returns whether a single GPU stands for several ranks on the config's emulated link.
+[[nodiscard]] bool emulates_ranks(const RunConfig& config);
+
 /// Converts a config for CPUs or for an emulated link into one for `gpus` real GPUs. With
 /// `real_gemms`, the GPUs run the layers' GEMMs. Returns a note that describes the changes.
 [[nodiscard]] std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms);

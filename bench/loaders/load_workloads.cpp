@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/workload_profile.hpp"
@@ -265,7 +266,7 @@ const std::vector<ChoiceConfig>& strategies_of(const RunConfig& config,
 std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload& loaded) {
   std::vector<std::string> notes = loaded.cases.value_or(ProfileCases{}).notes;
   for (const int started : config.ranks) {
-    const int ranks = config.link && config.link->ranks > 0 ? config.link->ranks : started;
+    const int ranks = emulates_ranks(config) ? config.link->ranks : started;
     if (!loaded.costs.all_reduce || loaded.profile.ranks.value_or(ranks) == ranks) continue;
     notes.push_back(fmt::format(
         "its costs are those of {}, so plans and predictions for {} are off: calibrate on as many",

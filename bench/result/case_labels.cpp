@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/case_labels.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/plan/deferral.hpp"
 
@@ -143,12 +144,17 @@ std::string status_remark(const CaseRow& row) {
                                        : fmt::format("{}: {}", name_of(row.status), row.reason);
 }
 
+Options fixed_options_beyond_label(const CaseRow& row) {
+  Options fixed = row.beyond_label;
+  for (const auto& [name, values] : row.tuned) fixed.erase(name);
+  return fixed;
+}
+
 std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& row) {
   std::vector<std::string> remarks;
   if (row.needs > PlanNeeds::kDdp)
     remarks.push_back(needs_remark(row.needs.value_or(PlanNeeds::kDdp), record, row));
-  Options fixed_options = row.beyond_label;
-  for (const auto& [name, values] : row.tuned) fixed_options.erase(name);
+  const Options fixed_options = fixed_options_beyond_label(row);
   if (!fixed_options.values().empty()) remarks.push_back("with " + options_text(fixed_options));
   if (!row.tuned.empty()) remarks.push_back("tuned " + tuned_text(row));
   return remarks;
@@ -250,7 +256,7 @@ std::string densities_text(std::span<const CaseRecord> cases, std::span<const Ca
     if (!rows[i].default_density) continue;
     std::string sentence =
         fmt::format("`{}` means density={}.", cases[i].compressor, *rows[i].default_density);
-    if (std::ranges::count(sentences, sentence) == 0) sentences.push_back(std::move(sentence));
+    add_if_new(sentences, std::move(sentence));
   }
   return join(sentences, " ");
 }

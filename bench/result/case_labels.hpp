@@ -67,6 +67,9 @@ namespace mergewise {
 /// Returns the status with its reason, or "" if the case is ok.
 [[nodiscard]] std::string status_remark(const CaseRow& row);
 
+/// Returns the options that the row's label does not show, without those that were tuned.
+[[nodiscard]] Options fixed_options_beyond_label(const CaseRow& row);
+
 /// Returns what a table says about the case's plan: what it needs beyond DDP, the options that its
 /// label lacks, and what was tuned.
 [[nodiscard]] std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& row);

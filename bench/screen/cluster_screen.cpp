@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/screen/cluster_screen.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/screen/row_marks.hpp"
@@ -159,7 +160,7 @@ Screen cluster_screen(std::span<const CaseRecord> cases, const StrategyVerdict& 
       screen.verdict.baseline = "DDP's default with the same compressor";
     add_entries(screen.verdict, ranking, cases, verdict, place);
     for (const std::string& note : ranking.notes) {
-      if (std::ranges::count(left_out, place + note) == 0) left_out.push_back(place + note);
+      add_if_new(left_out, place + note);
     }
   }
   screen.warnings[Warning::kSlowerCompute] = slower_compute(verdict);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/screen/warnings.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/missed_costs.hpp"
@@ -20,8 +21,8 @@ namespace {
 
 constexpr std::size_t kMaxWarnedNames = 3;
 
-void add_unless_present(std::vector<std::string>& texts, std::string text) {
-  if (!text.empty() && std::ranges::count(texts, text) == 0) texts.push_back(std::move(text));
+void add_new_text(std::vector<std::string>& texts, std::string text) {
+  if (!text.empty()) add_if_new(texts, std::move(text));
 }
 
 bool has_row_flag(const CaseRow& row, std::string_view flag) {
@@ -103,8 +104,7 @@ class WarningFinder {
     std::vector<std::string> sentences;
     for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
       for (const CaseRecord& record : evidence_.cases(launch)) {
-        for (const Finding& finding : record.findings)
-          add_unless_present(sentences, finding.sentence());
+        for (const Finding& finding : record.findings) add_new_text(sentences, finding.sentence());
       }
     }
     return join(sentences, " ");
@@ -121,8 +121,7 @@ class WarningFinder {
   [[nodiscard]] std::string missed_ratios() const {
     std::vector<std::string> sentences;
     for (const Scores& scores : verdict_.scores) {
-      if (!scores.comm_ratio)
-        add_unless_present(sentences, missed_ratios_text(cases_, verdict_, scores));
+      if (!scores.comm_ratio) add_new_text(sentences, missed_ratios_text(cases_, verdict_, scores));
     }
     return join(sentences, " ");
   }
@@ -152,8 +151,8 @@ class WarningFinder {
     for (std::size_t i = 0; i < cases_.size(); ++i) {
       if (!has_row_flag(verdict_.rows[i], kSendingComputesFlag)) continue;
       const std::string& compressor = cases_[i].compressor;
-      add_unless_present(jobs, job_name(cases_, verdict_, i) +
-                                   (compressor == "none" ? "" : " with " + compressor));
+      add_new_text(jobs, job_name(cases_, verdict_, i) +
+                             (compressor == "none" ? "" : " with " + compressor));
     }
     if (jobs.empty()) return "";
     return fmt::format(
@@ -227,7 +226,7 @@ class WarningFinder {
         if (cases_[i].compressor == headline.compressor &&
             has_row_flag(verdict_.rows[i], "plan_sensitive") &&
             std::ranges::any_of(named, is_this_strategy))
-          add_unless_present(labels, case_name(cases_[i], verdict_.rows[i]));
+          add_new_text(labels, case_name(cases_[i], verdict_.rows[i]));
       }
     }
     if (labels.empty()) return "";
@@ -307,9 +306,8 @@ std::string skipped_jobs_text(std::span<const CaseRecord> cases, const StrategyV
   for (const JobRanking& ranking : verdict.rankings) {
     const std::size_t first = ranking.cases.front();
     if (!is_skipped(cases[first].ratio_fit)) continue;
-    add_unless_present(
-        sentences,
-        fmt::format("{} was skipped: {}.", job_name(cases, verdict, first), cases[first].reason));
+    add_new_text(sentences, fmt::format("{} was skipped: {}.", job_name(cases, verdict, first),
+                                        cases[first].reason));
   }
   if (const std::size_t jobs = sentences.size(); jobs > kMaxWarnedNames + 1) {
     sentences.resize(kMaxWarnedNames);
@@ -325,8 +323,7 @@ std::string left_out_of_scores_text(std::span<const CaseRecord> cases,
     std::erase_if(scores.left_out_rankings, [&](std::size_t k) {
       return is_skipped(cases[verdict.rankings[k].cases.front()].ratio_fit);
     });
-    if (!scores.comm_ratio)
-      add_unless_present(sentences, left_out_of_score_text(cases, verdict, scores));
+    if (!scores.comm_ratio) add_new_text(sentences, left_out_of_score_text(cases, verdict, scores));
   }
   return join(sentences, " ");
 }

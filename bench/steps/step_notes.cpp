@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/steps/step_notes.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/steps/library_flags.hpp"
@@ -11,16 +12,6 @@
 #include <algorithm>
 
 namespace mergewise {
-namespace {
-
-// Returns whether the text was new.
-bool append_new(std::vector<std::string>& texts, const std::string& text) {
-  const bool is_new = std::ranges::count(texts, text) == 0;
-  if (is_new) texts.push_back(text);
-  return is_new;
-}
-
-}  // namespace
 
 std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& row) {
   std::vector<std::string> words = row.flags;
@@ -28,7 +19,7 @@ std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& ro
   for (const char* flag : {"few_samples", "link_emulated", "one_host"}) std::erase(words, flag);
   if (is_notably_slowed(row.hidden, row.compute_slowdown)) words.emplace_back("slower_compute");
   for (const Finding& finding : record.findings) {
-    if (finding.must_fix) append_new(words, finding.kind);
+    if (finding.must_fix) add_if_new(words, finding.kind);
   }
   if (row.missed_ratio) words.push_back(fmt::format("missed_ratio:{:.2f}", *row.missed_ratio));
   if (row.link_slowed_by) words.push_back(fmt::format("link_slowed:{:.1f}x", *row.link_slowed_by));
@@ -52,7 +43,7 @@ void StepNotes::add_timed(const std::string& name, const CaseRecord& record, con
     timed = {
         .plan_hash = record.plan_hash, .is_fitted = is_fitted, .steps = record.samples_ns.size()};
   }
-  for (const std::string& word : label_words(record, row)) append_new(timed.words, word);
+  for (const std::string& word : label_words(record, row)) add_if_new(timed.words, word);
   for (const Finding& finding : record.findings) warn(finding.sentence());
   if (!record.not_used.empty()) warn(fmt::format("In {}: {}.", name, record.not_used));
   if (record.account && !record.account->objection.empty())
@@ -60,7 +51,7 @@ void StepNotes::add_timed(const std::string& name, const CaseRecord& record, con
 }
 
 void StepNotes::warn(const std::string& sentence) {
-  if (append_new(warnings_, sentence)) fmt::print(stderr, "mergewise: warning: {}\n", sentence);
+  if (add_if_new(warnings_, sentence)) fmt::print(stderr, "mergewise: warning: {}\n", sentence);
 }
 
 std::string StepNotes::pooled_label(const std::string& name) const {

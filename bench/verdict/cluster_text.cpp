@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/verdict/cluster_text.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
@@ -74,7 +75,7 @@ std::string assumed_text(const ClusterRanking& ranking, std::span<const CaseReco
   Assumptions all;
   const auto add_new = [](std::vector<std::string>& known, const std::vector<std::string>& more) {
     for (const std::string& text : more) {
-      if (std::ranges::count(known, text) == 0) known.push_back(text);
+      add_if_new(known, text);
     }
   };
   for (const auto* jobs : {&ranking.baselines, &ranking.left_out_jobs}) {
@@ -196,12 +197,11 @@ class ClusterConclusion {
   // Returns what must be set besides the entry's label, beginning with a space, or "".
   [[nodiscard]] std::string further_options(const ClusterEntry& entry) const {
     constexpr std::size_t kMaxListed = 4;
-    Options switches = verdict_.rows[entry.cases.front()].beyond_label;
+    const Options switches = fixed_options_beyond_label(verdict_.rows[entry.cases.front()]);
     std::vector<std::string> sizes;
     for (const std::size_t index : entry.cases) {
       const CaseRecord& record = cases_[index];
       if (record.tuned.values().empty()) continue;
-      for (const auto& [option, value] : record.tuned.values()) switches.erase(option);
       sizes.push_back("`" + options_text(record.tuned) + "`");
       if (entry.cases.size() > 1) sizes.back() += " for " + job_label(entry, record);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/verdict/rows.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/compressor_spec.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/size_list.hpp"
@@ -198,11 +199,6 @@ std::optional<double> missed_ratio(const StepEvidence& evidence, std::size_t ind
   if (!requested || !reached || std::abs(*reached / *requested - 1) <= kTolerance)
     return std::nullopt;
   return reached;
-}
-
-template <typename Value>
-void add_if_new(std::vector<Value>& values, const Value& value) {
-  if (std::ranges::count(values, value) == 0) values.push_back(value);
 }
 
 // A failure is worst, and a case that one launch left out has no pooled time.

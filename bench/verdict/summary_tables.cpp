@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/verdict/summary_tables.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
@@ -70,7 +71,7 @@ std::vector<std::string> sorted_labels(const Scores* scores,
   }
   for (const JobRanking* ranking : rankings) {
     for (const RankedCase& row : ranking->rows) {
-      if (std::ranges::count(labels, row.label) == 0) labels.push_back(row.label);
+      add_if_new(labels, row.label);
     }
   }
   return labels;

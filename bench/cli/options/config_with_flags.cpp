@@ -7,6 +7,7 @@
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
+#include "bench/core/add_if_new.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/vocabulary.hpp"
@@ -54,7 +55,7 @@ std::vector<WorkloadConfig> without_ratios(const std::vector<WorkloadConfig>& li
   for (WorkloadConfig job : listed) {
     if (job.comm_ratio && lists_model(fixed, job)) continue;
     job.comm_ratio.reset();
-    if (std::ranges::count(jobs, job) == 0) jobs.push_back(job);
+    add_if_new(jobs, job);
   }
   return jobs;
 }
@@ -82,7 +83,7 @@ std::vector<std::string> listed_models(const SimulateConfig& config) {
                       job.profile.string()));
     }
     const std::string model = job.model.empty() ? job.file.string() : job.model;
-    if (std::ranges::count(models, model) == 0) models.push_back(model);
+    add_if_new(models, model);
   }
   return models;
 }
@@ -120,7 +121,7 @@ void gather_as_in_a_run(std::vector<ChoiceConfig>& strategies) {
         std::ranges::count(strategy->options(), detail::kParamDtype, &OptionSpec::name) > 0;
     const ChoiceConfig& kept =
         is_open && strategy->replay_obstacle(pinned.options).empty() ? pinned : entry;
-    if (std::ranges::count(strategies, kept) == 0) strategies.push_back(kept);
+    add_if_new(strategies, kept);
   }
 }
 

@@ -7,6 +7,7 @@
 #include "bench/config/config_readers.hpp"
 #include "bench/config/file_kind.hpp"
 #include "bench/config/grad_dtype.hpp"
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
@@ -83,7 +84,7 @@ std::vector<WorkloadConfig> jobs_of_model(const WorkloadConfig& model,
     WorkloadConfig job = is_listed ? overridden_job(entry, model, has_batch) : model;
     job.comm_ratio = entry.comm_ratio;
     if (!is_listed && !has_batch && job.comm_ratio) detail::use_batch_of_ratio(job);
-    if (std::ranges::count(jobs, job) == 0) jobs.push_back(job);
+    add_if_new(jobs, job);
   }
   return jobs;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/cli/options/strategy_flags.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/compressor_spec.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/size_list.hpp"
@@ -64,7 +65,7 @@ bool use_option(std::vector<ChoiceConfig>& strategies, const std::string& name,
       ChoiceConfig entry = name == "caps" && replaces_caps ? without_caps(strategy) : strategy;
       if (name == "cap_bytes" && replaces_caps) entry.options.erase("caps");
       entry.options.set(name, value);
-      if (std::ranges::count(strategies, entry) == 0) strategies.push_back(std::move(entry));
+      add_if_new(strategies, std::move(entry));
       check_sweep_size("--option", strategies.size());
     }
   }

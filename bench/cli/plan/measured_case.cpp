@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/cli/plan/measured_case.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -136,7 +137,7 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
   std::vector<std::string> strategies;
   CasePointers of_strategy;
   for (const CaseRecord& record : result.cases) {
-    if (std::ranges::count(strategies, record.strategy) == 0) strategies.push_back(record.strategy);
+    add_if_new(strategies, record.strategy);
   }
   const std::string strategy = spelled_as(query.strategy, strategies);
   for (const CaseRecord& record : result.cases) {

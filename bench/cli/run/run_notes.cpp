@@ -3,6 +3,7 @@
 
 #include "bench/core/device_kind.hpp"
 #include "bench/core/text.hpp"
+#include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/result/untimed.hpp"
 
@@ -49,8 +50,7 @@ std::string default_batch_note(const RunArguments& arguments, const RunConfig& c
 
 std::vector<std::string> one_rank_notes(const RunArguments& arguments, const RunSource& source) {
   const RunConfig& config = source.config;
-  const bool emulates_ranks = config.link && config.link->ranks > 0;
-  if (std::ranges::max(config.ranks) > 1 || emulates_ranks) return {};
+  if (std::ranges::max(config.ranks) > 1 || emulates_ranks(config)) return {};
   const std::string text = one_rank_text(device_kind(config.device));
   if (source.takes_all_ranks || is_gpu(arguments.device)) return {text};
   if (!source.lacks_ranks || arguments.rank.ranks) return {};

@@ -11,6 +11,7 @@
 #include "bench/config/config_readers.hpp"
 #include "bench/core/device_kind.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
@@ -111,8 +112,7 @@ RunSource from_file(const RunArguments& arguments) {
                             arguments.link);
     source.config.link = {link->a_us, link->gbps};
   }
-  const bool emulates_ranks = source.config.link && source.config.link->ranks > 0;
-  source.lacks_ranks = !root.find("ranks") && !emulates_ranks;
+  source.lacks_ranks = !root.find("ranks") && !emulates_ranks(source.config);
   use_ratios_in_config(source.config.workloads, arguments.ratios, root);
   use_models(arguments, source);
   return source;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/repeat/added_strategies.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/loaders/stream_choice.hpp"
@@ -80,9 +81,7 @@ void add_strategies(StoredRun& run, const std::vector<ChoiceConfig>& strategies,
     for (LoadedWorkload& loaded : run.workloads) {
       for (auto& [key, set] : loaded.stored) add_to_set(set, strategy, loaded.ratio, run.config);
     }
-    const auto name_in = [&](std::vector<ChoiceConfig>& list) {
-      if (std::ranges::count(list, strategy) == 0) list.push_back(strategy);
-    };
+    const auto name_in = [&](std::vector<ChoiceConfig>& list) { add_if_new(list, strategy); };
     name_in(run.config.strategies);
     for (auto& [compressor, list] : run.config.strategies_by_compressor) name_in(list);
   }

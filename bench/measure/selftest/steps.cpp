@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/selftest/steps.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/collective_timeout.hpp"
 #include "bench/loaders/data_directory.hpp"
@@ -119,7 +120,7 @@ std::string summed_compressors(const json& result) {
     const bool is_skipped = one.at("status") == "skipped";
     std::vector<std::string>& names = is_skipped ? skipped : verified;
     const std::string name = one.at("compressor");
-    if (std::ranges::count(names, name) == 0) names.push_back(name);
+    add_if_new(names, name);
     if (is_skipped) reason = one.at("reason");
   }
   if (skipped.empty()) return join(verified);

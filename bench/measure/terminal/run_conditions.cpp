@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/terminal/run_conditions.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/measure/terminal/device_line.hpp"
@@ -74,7 +75,7 @@ std::string ranks_and_hosts(std::span<const CaseRecord> cases) {
   for (const CaseRecord& record : cases) {
     if (record.ranks < most->ranks || record.hosts.empty()) continue;
     std::string hosts = hosts_text(record.hosts);
-    if (std::ranges::count(placements, hosts) == 0) placements.push_back(std::move(hosts));
+    add_if_new(placements, std::move(hosts));
   }
   return (fewest->ranks < most->ranks ? fmt::format("{} to ", fewest->ranks) : "") +
          counted(most->ranks, "rank") +

@@ -167,6 +167,11 @@ RecordedIteration recorded_iteration(const std::vector<RankStamps>& ranks, std::
   return recorded;
 }
 
+// Returns for how long a rank waited for collectives or ran them.
+Nanoseconds communication_time(const std::vector<MeasuredSpan>& of_rank) {
+  return length(stretches_of(of_rank, {"wait", "transfer"}));
+}
+
 // Waking a thread can take this long.
 constexpr Nanoseconds kWakeUp = 500e3;
 
@@ -178,7 +183,7 @@ Nanoseconds tolerance(const TypicalStep& timed, const std::vector<RecordedIterat
   constexpr double kShareOfStep = 0.005;
   Nanoseconds busy = std::numeric_limits<double>::infinity();
   for (const RecordedIteration& one : recorded)
-    busy = std::min(busy, length(stretches_of(one.spans[0], {"wait", "transfer"})));
+    busy = std::min(busy, communication_time(one.spans[0]));
   return std::max(
       {timed.noise_ns, kShareOfCommunication * busy, kShareOfStep * timed.median_ns, kWakeUp});
 }
@@ -205,7 +210,7 @@ void drop_hidden_pauses(std::vector<RecordedIteration>& recorded, const TypicalS
   const auto busy = [](const RecordedIteration& one) {
     Nanoseconds longest = 0;
     for (const std::vector<MeasuredSpan>& of_rank : one.spans)
-      longest = std::max(longest, length(stretches_of(of_rank, {"wait", "transfer"})));
+      longest = std::max(longest, communication_time(of_rank));
     return longest;
   };
   const Nanoseconds least = busy(*std::ranges::min_element(recorded, {}, busy));

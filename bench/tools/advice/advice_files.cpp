@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/advice_files.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/plan/deferral.hpp"
 #include "bench/result/result.hpp"
 #include "bench/settings/setting.hpp"
@@ -28,7 +29,7 @@ std::vector<const json*> offered_in(const json& setting) {
   const auto add = [&](const json& index) {
     if (index.is_null()) return;
     const json* candidate = &setting.at("candidates").at(index.get<std::size_t>());
-    if (std::ranges::count(offered, candidate) == 0) offered.push_back(candidate);
+    add_if_new(offered, candidate);
   };
   add(setting.at("advised"));
   add(setting.at("lossless"));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/missing_comparison.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/settings/step_text.hpp"
 #include "bench/strategies/given_plan.hpp"
@@ -44,7 +45,7 @@ std::string compressors_with_none(const Question& question) {
   for (const Candidate& candidate : question.candidates) {
     std::string word(candidate.compressor());
     std::ranges::replace(word, ' ', ',');
-    if (std::ranges::count(words, word) == 0) words.push_back(std::move(word));
+    add_if_new(words, std::move(word));
   }
   return join(words, ",");
 }
@@ -56,7 +57,7 @@ std::vector<std::string> strategies_with_ddp(const Question& question,
   for (const std::size_t index : question.cases) {
     const std::string& id = cases[index].strategy;
     if (id == "ddp" || id == kGivenPlan) return {};
-    if (std::ranges::count(ids, id) == 0) ids.push_back(id);
+    add_if_new(ids, id);
   }
   return ids;
 }

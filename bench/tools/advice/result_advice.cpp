@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/result_advice.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/ddp_order.hpp"
@@ -49,7 +50,7 @@ void link_case(Candidate& candidate, std::size_t index, const CaseRecord& record
                const CaseRow& row) {
   const auto add = [&](std::vector<std::string>& names, const std::string& own) {
     const std::string name = fell_back(record, row) ? kRobustStrategy : own;
-    if (std::ranges::count(names, name) == 0) names.push_back(name);
+    add_if_new(names, name);
   };
   candidate.cases.push_back(index);
   add(candidate.strategies, record.strategy);

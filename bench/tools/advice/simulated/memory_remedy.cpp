@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/simulated/memory_remedy.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/tools/simulator/sharding/peak_memory.hpp"
 
@@ -157,7 +158,7 @@ std::string memory_remedy(const SmallestJob& job) {
   SmallestJob shorter = job;
   if (const std::int64_t length = shorten_sequences(shorter, job.scenario->ranks); length > 0) {
     const std::string way = fmt::format("a sequence length of {}", length);
-    if (std::ranges::count(ways, way) == 0) ways.push_back(way);
+    add_if_new(ways, way);
   }
   std::erase(ways, "");
   if (ways.empty() && workload.model->recorded) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/simulated/rule_advice.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/quantity.hpp"
 #include "bench/core/size_list.hpp"
@@ -264,7 +265,7 @@ std::vector<Candidate> tried_values(const Simulation& simulation, const Scenario
       candidates.push_back(candidate_with(rule, scenario, model));
       const ChoiceConfig search =
           with_option(rule, framework_rule(rule.id)->tuned, std::string(kTuned));
-      if (std::ranges::count(searches, search) == 0) searches.push_back(search);
+      add_if_new(searches, search);
     }
   } catch (const UnsupportedError&) {
     return {};  // The rule's own case says which cost it lacks.
