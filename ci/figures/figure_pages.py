@@ -81,8 +81,8 @@ def write(out: Path, root: Path) -> None:
         if record := records.get(comparison.step):
             launches = papers_ranking.measured_launches(comparison, out)
             ranking = f"{papers_ranking.steps_table(comparison, PROGRAM, launches)}\n\n{machine_line(record)}"
-            filled = pages.get(comparison.page)
-            pages[comparison.page] = _filled(root / comparison.page, {comparison.part: ranking}, filled)
+            text = pages.get(comparison.page) or (root / comparison.page).read_text(encoding="utf-8")
+            pages[comparison.page] = _with_blocks(text, {comparison.part: ranking}, comparison.page)
             papers_ranking.store(comparison, launches, root)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
@@ -138,9 +138,11 @@ def _demo_lines(tutorial: str) -> str:
     return "\n".join(["```text", *(re.sub(r" +\[\d\]$", "", line) for line in shown), "```"])
 
 
-def _filled(page: Path, blocks: dict[str, str], text: str | None = None) -> str:
-    """`text` stands for the page if other parts of it were filled already."""
-    text = text or page.read_text(encoding="utf-8")
+def _filled(page: Path, blocks: dict[str, str]) -> str:
+    return _with_blocks(page.read_text(encoding="utf-8"), blocks, page.name)
+
+
+def _with_blocks(text: str, blocks: dict[str, str], page: str) -> str:
     for name, block in blocks.items():
         before, begin, rest = text.partition(f"<!-- ci/figures.sh: {name} -->\n")
         _, end, after = rest.partition("<!-- end -->\n")

@@ -30,9 +30,8 @@ class Example:
     shown: str
 
 
-def guide_of(name: str) -> str:
-    """Returns the text of a page whose examples run here."""
-    page = (ROOT / "docs" / name).read_text(encoding="utf-8")
+def guide_of(name: str, page: str) -> str:
+    """Returns the part of a page's text whose examples run here."""
     return page.split(f"\n## {_SECTIONS[name]}\n")[1].partition("\n## ")[0] if name in _SECTIONS else page
 
 
@@ -81,7 +80,8 @@ def rewrite(out: Path, program: Path, nsys: Path, busy: bool, names: Sequence[st
             directory = out.resolve() / "guide" / Path(name).stem
             shutil.rmtree(directory, ignore_errors=True)
             directory.mkdir(parents=True)
-            page, guide = (ROOT / "docs" / name).read_text(encoding="utf-8"), guide_of(name)
+            page = (ROOT / "docs" / name).read_text(encoding="utf-8")
+            guide = guide_of(name, page)
             pages[name] = page.replace(guide, with_outputs(guide, outputs_of(guide, directory, program, nsys)))
             if not busy:
                 _check_measurements(directory)

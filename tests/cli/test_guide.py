@@ -37,7 +37,7 @@ def steady_parts(output: str) -> set[str]:
 
 
 def follow(name: str, directory: Path, program: Any, nsys: Path | None = None) -> None:
-    page = guide_pages.guide_of(name)
+    page = guide_pages.guide_of(name, text_of(name))
     examples = guide_pages.examples_of(page)
     assert len(examples) == page.count("```text") > 0, "every output needs its command"
     for example, output in zip(examples, guide_pages.outputs_of(page, directory, program.path, nsys), strict=True):
