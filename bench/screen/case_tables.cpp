@@ -14,7 +14,6 @@
 #include <algorithm>
 #include <functional>
 #include <limits>
-#include <ranges>
 
 namespace mergewise {
 namespace {
@@ -146,13 +145,15 @@ ScreenRow setting_row(const StepEvidence& evidence, const StrategyVerdict& verdi
 
 ScreenTable one_job_table(const StepEvidence& evidence, const StrategyVerdict& verdict,
                           SkippedCases skipped) {
-  auto measured = std::views::filter(verdict.rankings, [&](const JobRanking& ranking) {
+  const auto is_measured = [&](const JobRanking& ranking) {
     return !is_of_skipped_job(evidence, ranking);
-  });
-  if (measured.empty()) return {};
-  const JobTableMaker maker(evidence, verdict, measured.front());
+  };
+  const auto first = std::ranges::find_if(verdict.rankings, is_measured);
+  if (first == verdict.rankings.end()) return {};
+  const JobTableMaker maker(evidence, verdict, *first);
   ScreenTable table{.columns = maker.columns()};
-  for (const JobRanking& ranking : measured) {
+  for (const JobRanking& ranking : verdict.rankings) {
+    if (!is_measured(ranking)) continue;
     RowGroup group;
     for (const std::size_t index : cases_in_table_order(ranking)) {
       const bool is_left_out =
