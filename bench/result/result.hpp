@@ -49,7 +49,7 @@ inline constexpr const char* kSearchLimitFlag = "search_limit";
 inline constexpr const char* kZeroWaitsFlag = "zero_waits_left_out";
 /// The flag of a job on CPUs whose collectives mostly compete with the layers for their cores.
 inline constexpr const char* kSendingComputesFlag = "sending_is_compute";
-/// The flag of a case in which no recorded step was as long as the timed ones.
+/// The flag of a case in which no recorded step is known to be like the timed ones.
 inline constexpr const char* kUntypicalTimelineFlag = "untypical_timeline";
 /// The flags of a case whose plan rests on stored or given costs that its steps have refuted.
 inline constexpr const char* kOtherLinkCostsFlag = "other_link_costs";

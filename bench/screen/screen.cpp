@@ -40,7 +40,7 @@ const char* meaning_of(Term term) {
     case Term::kSlowedShare:
       return "*: the compute takes over 2 % longer than alone, and slower compute hides more";
     case Term::kUntypicalShare:
-      return "?: from a step that was unlike the timed ones";
+      return "?: from steps that were unlike the timed ones or each other";
     case Term::kAdded:
       return "added: the time over a step without communication";
     case Term::kSlowdown:

@@ -346,8 +346,8 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
       {Warning::kStalledSteps, find.stalled_steps()},
       {Warning::kUntypicalTimeline,
        find.on_flagged({kUntypicalTimelineFlag},
-                       "In {}, no recorded step was as long as the timed ones, so the hidden share "
-                       "may be off.")},
+                       "In {}, the recorded steps were unlike the timed ones or each other, so the "
+                       "hidden share may be off.")},
       {Warning::kUnmeasured, find.unmeasured()},
       {Warning::kLeftOutOfScore, left_out_of_scores_text(evidence.cases(), verdict)},
       {Warning::kMissedRatio, find.missed_ratios()},

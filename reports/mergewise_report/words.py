@@ -329,7 +329,7 @@ def _flag_banners(result):
         ),
         "untypical_timeline": (
             "A hidden share may be off",
-            "It comes from the steps that were recorded for the timeline, and none of those was as long as the timed ones.",
+            "It comes from the steps that were recorded for the timeline, and those were unlike the timed ones or each other.",
         ),
         "other_link_costs": (
             "Plans assume other costs of collectives",

@@ -150,6 +150,7 @@ struct RecordedIteration {
   Nanoseconds length_ns = 0;                       // on the slowest rank
   std::vector<std::vector<MeasuredSpan>> spans{};  // by rank
   std::vector<Nanoseconds> lengths_ns{};           // by rank
+  Breakdown breakdown{};                           // mean over the ranks
 };
 
 RecordedIteration recorded_iteration(const std::vector<RankStamps>& ranks, std::size_t index) {
@@ -162,39 +163,35 @@ RecordedIteration recorded_iteration(const std::vector<RankStamps>& ranks, std::
   }
   recorded.length_ns = std::ranges::max(recorded.lengths_ns);
   const auto arrivals = last_arrivals(of_ranks);
-  for (std::size_t r = 0; r < ranks.size(); ++r)
+  for (std::size_t r = 0; r < ranks.size(); ++r) {
     recorded.spans.push_back(spans_of(ranks[r].rank, of_ranks[r], arrivals));
+    add_breakdown(recorded.breakdown, recorded.spans[r], recorded.lengths_ns[r]);
+  }
+  divide(recorded.breakdown, static_cast<double>(ranks.size()));
   return recorded;
 }
 
-// Returns for how long a rank waited for collectives or ran them.
-Nanoseconds communication_time(const std::vector<MeasuredSpan>& of_rank) {
-  return length(stretches_of(of_rank, {"wait", "transfer"}));
-}
-
-// Waking a thread can take this long.
-constexpr Nanoseconds kWakeUp = 500e3;
-
-// Returns by how much a typical iteration may differ from the median of the timed steps.
-Nanoseconds tolerance(const TypicalStep& timed, const std::vector<RecordedIteration>& recorded) {
+// Returns the time that is too short to tell two iterations apart.
+Nanoseconds negligible_time(const std::vector<RecordedIteration>& recorded) {
+  // Waking a thread can take this long.
+  constexpr Nanoseconds kWakeUp = 500e3;
   // A pause within this share of the communication changes the hidden share by at most 5 points.
   constexpr double kShareOfCommunication = 0.05;
-  // Recording itself takes some time.
-  constexpr double kShareOfStep = 0.005;
   Nanoseconds busy = std::numeric_limits<double>::infinity();
-  for (const RecordedIteration& one : recorded)
-    busy = std::min(busy, communication_time(one.spans[0]));
-  return std::max(
-      {timed.noise_ns, kShareOfCommunication * busy, kShareOfStep * timed.median_ns, kWakeUp});
+  for (const RecordedIteration& one : recorded) busy = std::min(busy, one.breakdown.busy_ns);
+  return std::max(kShareOfCommunication * busy, kWakeUp);
 }
 
-// Drops the iterations that are not typical, but keeps the closest. Returns whether that is
-// typical.
-bool keep_typical(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
+// Drops the iterations that are not as long as the timed steps, but keeps the closest. Returns
+// whether that is as long.
+bool keep_usual_lengths(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
+  // Recording itself takes some time.
+  constexpr double kShareOfStep = 0.005;
   const auto distance = [&](const RecordedIteration& one) {
     return std::abs(one.length_ns - timed.median_ns);
   };
-  const Nanoseconds allowed = tolerance(timed, recorded);
+  const Nanoseconds allowed =
+      std::max({timed.noise_ns, kShareOfStep * timed.median_ns, negligible_time(recorded)});
   const Nanoseconds least = distance(*std::ranges::min_element(recorded, {}, distance));
   std::erase_if(recorded, [&](const RecordedIteration& one) {
     return distance(one) > std::max(allowed, least);
@@ -202,21 +199,23 @@ bool keep_typical(std::vector<RecordedIteration>& recorded, const TypicalStep& t
   return least <= allowed;
 }
 
-// A pause within a collective that compute hides leaves the step as long as before, and would count
-// as hidden communication.
-void drop_hidden_pauses(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
-  // Hidden time of this share of the communication changes the hidden share by under 10 points.
-  constexpr double kShareOfCommunication = 0.1;
-  const auto busy = [](const RecordedIteration& one) {
-    Nanoseconds longest = 0;
-    for (const std::vector<MeasuredSpan>& of_rank : one.spans)
-      longest = std::max(longest, communication_time(of_rank));
-    return longest;
+// Drops the iterations that are not typical, but never all. Returns whether the rest is typical.
+bool keep_typical(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
+  // An iteration of another length can confirm a hidden time too: its pause was exposed.
+  std::vector<Nanoseconds> hidden_times;
+  for (const RecordedIteration& one : recorded) hidden_times.push_back(one.breakdown.hidden_ns);
+  const Nanoseconds allowed =
+      std::max(negligible_time(recorded), timed.only_waits ? 0 : timed.noise_ns);
+  const auto stands_alone = [&](const RecordedIteration& one) {
+    const auto is_alike = [&](Nanoseconds hidden) {
+      return std::abs(hidden - one.breakdown.hidden_ns) <= allowed;
+    };
+    return std::ranges::count_if(hidden_times, is_alike) < 2;
   };
-  const Nanoseconds least = busy(*std::ranges::min_element(recorded, {}, busy));
-  const Nanoseconds allowed = std::max({timed.noise_ns, kShareOfCommunication * least, kWakeUp});
-  std::erase_if(recorded,
-                [&](const RecordedIteration& one) { return busy(one) > least + allowed; });
+  const bool has_usual_length = keep_usual_lengths(recorded, timed);
+  if (std::ranges::all_of(recorded, stands_alone)) return false;
+  std::erase_if(recorded, stands_alone);
+  return has_usual_length;
 }
 
 constexpr std::size_t kSpanNumbers = 8;
@@ -228,6 +227,17 @@ double offset_at(const RankStamps& rank, Stamp at) {
   if (span <= 0) return rank.before.offset_ns;
   const double part = static_cast<double>(at - rank.before.at) / span;
   return rank.before.offset_ns + part * (rank.after.offset_ns - rank.before.offset_ns);
+}
+
+void append_recording(std::vector<RankStamps>& ranks, const std::vector<RankStamps>& later) {
+  MERGEWISE_CHECK(ranks.size() == later.size(), "the same ranks were recorded");
+  for (std::size_t r = 0; r < ranks.size(); ++r) {
+    RankStamps& all = ranks[r];
+    all.counts_first = all.first_counted() == 0;
+    for (std::size_t k = later[r].first_counted(); k < later[r].iterations.size(); ++k)
+      all.iterations.push_back(later[r].iterations[k]);
+    all.after = later[r].after;
+  }
 }
 
 std::string encode(const RankStamps& stamps) {
@@ -277,10 +287,7 @@ SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
   for (std::size_t k = ranks[0].first_counted(); k < ranks[0].iterations.size(); ++k)
     recorded.push_back(recorded_iteration(ranks, k));
   SpanSummary summary;
-  if (timed) {
-    summary.is_typical = keep_typical(recorded, *timed);
-    drop_hidden_pauses(recorded, *timed);
-  }
+  if (timed) summary.is_typical = keep_typical(recorded, *timed);
   for (const RecordedIteration& one : recorded) {
     for (std::size_t r = 0; r < ranks.size(); ++r)
       add_breakdown(summary.breakdown, one.spans[r], one.lengths_ns[r]);

@@ -31,6 +31,9 @@ struct RankStamps {
 /// Returns this rank's clock minus rank 0's at an instant, interpolated between the two samples.
 [[nodiscard]] double offset_at(const RankStamps& rank, Stamp at);
 
+/// Adds the counted iterations of a later recording of the same plan and ranks to `ranks`.
+void append_recording(std::vector<RankStamps>& ranks, const std::vector<RankStamps>& later);
+
 /// These serialize the timestamps for the control plane.
 [[nodiscard]] std::string encode(const RankStamps& stamps);
 [[nodiscard]] RankStamps decode(std::string_view bytes);
@@ -39,11 +42,13 @@ struct RankStamps {
 struct TypicalStep {
   Nanoseconds median_ns = 0;
   Nanoseconds noise_ns = 0;  ///< how far they stray from the median, apart from pauses
+  bool only_waits = false;   ///< Their layers only wait, so all their noise is a disturbance.
 };
 
-/// A pause in an iteration counts as exposed communication. So this describes only the iterations
-/// that are as long as the timed steps, or else the one that comes closest. It also leaves out
-/// those whose collectives took clearly longer than in another, although compute hid that.
+/// A pause lengthens an iteration, or else it changes the hidden time. So an iteration is typical
+/// if it is as long as the timed steps, and if another one hides as much. This describes the
+/// typical iterations. Without any, it describes those of the right length, or the one that comes
+/// closest.
 struct SpanSummary {
   Breakdown breakdown;              ///< mean over ranks and iterations; observer_ns is left 0
   std::vector<MeasuredSpan> spans;  ///< of all ranks, of the iteration of median length

@@ -85,7 +85,7 @@ struct BenchmarkCaseResult {
   std::optional<Nanoseconds> enqueue_ns;  ///< of a step, on the slowest host thread
   std::optional<LaunchTimes> launches;    ///< only with graphs
   std::optional<Breakdown> breakdown;     ///< of iterations launched without a graph
-  bool has_typical_timeline = true;       ///< A recorded step was as long as the timed ones.
+  bool has_typical_timeline = true;       ///< A recorded step was like the timed ones.
   std::optional<Account> account;         ///< also without a graph
   std::vector<MeasuredSpan> spans;        ///< of all ranks; known on rank 0 only
   std::vector<RankStamps> stamps;         ///< that the spans were made of; likewise

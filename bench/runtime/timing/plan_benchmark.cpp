@@ -37,7 +37,6 @@ class PlanBenchmark {
         spare_ns_(from_rank0(control, settings.spare_ns)),
         distinct_plans_(std::ranges::count_if(
             cases, [](const BenchmarkCase& own) { return !own.same_plan_as; })),
-        steps_beyond_one_each_(kStepsForLateRank - distinct_plans_),
         random_(settings.seed) {
     result_.cases.resize(cases.size());
   }
@@ -272,21 +271,11 @@ class PlanBenchmark {
     report("measuring", time_left());
   }
 
-  // Steady steps are all alike, so one that is as long as the median stands for them.
   void record_spans(std::size_t i) {
-    constexpr double kSameStep = 0.005;
-    const bool one_may_do = timed_[i].is_steady() && steps_beyond_one_each_ <= 0;
     Nanoseconds for_others = 0;
     for (std::size_t later = i + 1; later < cases_.size(); ++later)
       for_others += closing_time(later);
-    if (one_may_do) {
-      timed_[i].record_spans(1, for_others);
-      const Nanoseconds difference = result_.cases[i].breakdown.value().observer_ns;
-      const bool is_typical = std::abs(difference) <= kSameStep * estimate(i);
-      if (is_typical || ranks_.remaining() < span_time(i)) return;
-    }
     timed_[i].record_spans(recorded_steps(i), for_others);
-    steps_beyond_one_each_ -= recorded_steps(i) - 1;
   }
 
   // Runs the passes that say where the time of the measured steps went.
@@ -322,7 +311,6 @@ class PlanBenchmark {
   const BenchmarkObserver& observer_;
   const Nanoseconds spare_ns_;
   const std::ptrdiff_t distinct_plans_;
-  std::ptrdiff_t steps_beyond_one_each_;  // that the timelines must still record
   SplitMix64 random_;
   BenchmarkResult result_;
   std::deque<TimedCase> timed_;  // by case; each writes to its part of `result_`

@@ -24,12 +24,14 @@ Nanoseconds unobserved_step(const BenchmarkCaseResult& result) {
 }
 
 // The median absolute deviation ignores pauses among the timed steps.
-TypicalStep typical_step(const BenchmarkCaseResult& result) {
+TypicalStep typical_step(const BenchmarkCaseResult& result, bool only_waits) {
   constexpr double kThreeSigmas = 3 * 1.4826;
   const Nanoseconds middle = median(result.samples_ns);
   std::vector<Nanoseconds> deviations;
   for (const Nanoseconds step : result.samples_ns) deviations.push_back(std::abs(step - middle));
-  return {.median_ns = unobserved_step(result), .noise_ns = kThreeSigmas * median(deviations)};
+  return {.median_ns = unobserved_step(result),
+          .noise_ns = kThreeSigmas * median(deviations),
+          .only_waits = only_waits};
 }
 
 }  // namespace
@@ -200,26 +202,21 @@ std::vector<RankStamps> TimedCase::record_stamps(int recorded_steps) {
 
 void TimedCase::record_spans(int recorded_steps, Nanoseconds reserve_ns) {
   constexpr int kAttempts = 3;
-  const TypicalStep timed = typical_step(result_);
+  const TypicalStep timed = typical_step(result_, is_steady_);
   const Nanoseconds attempt_ns = span_steps(recorded_steps) * result_.estimate_ns;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    std::vector<RankStamps> stamps = record_stamps(recorded_steps);
-    SpanSummary summary = summarize_spans(stamps, timed);
-    summary.breakdown.observer_ns = median(summary.iterations_ns) - timed.median_ns;
-    const bool is_best =
-        attempt == 0 || summary.is_typical ||
-        std::abs(summary.breakdown.observer_ns) < std::abs(result_.breakdown.value().observer_ns);
-    if (is_best) {
-      result_.breakdown = summary.breakdown;
-      result_.has_typical_timeline = summary.is_typical;
-    }
-    if (is_best && ranks_.control().rank() == 0) {
-      result_.spans = std::move(summary.spans);
-      result_.stamps = std::move(stamps);
-    }
-    if (summary.is_typical || ranks_.interrupted() || ranks_.remaining() < attempt_ns + reserve_ns)
-      return;
+  std::vector<RankStamps> stamps = record_stamps(recorded_steps);
+  SpanSummary summary = summarize_spans(stamps, timed);
+  for (int attempt = 1; attempt < kAttempts && !summary.is_typical; ++attempt) {
+    if (ranks_.interrupted() || ranks_.remaining() < attempt_ns + reserve_ns) break;
+    append_recording(stamps, record_stamps(recorded_steps));
+    summary = summarize_spans(stamps, timed);
   }
+  summary.breakdown.observer_ns = median(summary.iterations_ns) - timed.median_ns;
+  result_.breakdown = summary.breakdown;
+  result_.has_typical_timeline = summary.is_typical;
+  if (ranks_.control().rank() != 0) return;
+  result_.spans = std::move(summary.spans);
+  result_.stamps = std::move(stamps);
 }
 
 // Once a rank cannot record, nobody tries again.

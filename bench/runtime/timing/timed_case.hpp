@@ -43,7 +43,7 @@ class TimedCase {
   /// Times steps with the plan's graph and without it.
   void compare_launches();
   /// Records the breakdown and the timeline from this many steps. It needs samples. If no step is
-  /// as long as those, it tries again, up to twice and while `reserve_ns` of the budget remain.
+  /// typical, it adds as many, up to twice and while `reserve_ns` of the budget remain.
   void record_spans(int recorded_steps, Nanoseconds reserve_ns = 0);
   /// Returns the steps that this takes. Most cases need one more, which follows a barrier.
   [[nodiscard]] int span_steps(int recorded_steps) const;
@@ -54,8 +54,6 @@ class TimedCase {
   void count_messages();
 
   [[nodiscard]] bool has_long_steps() const;
-  /// Returns whether its steps are long and only wait, so that the first is like all others.
-  [[nodiscard]] bool is_steady() const { return is_steady_; }
   [[nodiscard]] Nanoseconds block_time() const { return result_.estimate_ns * block(); }
   /// Estimates the time of compare_launches().
   [[nodiscard]] Nanoseconds launches_time() const;
@@ -75,7 +73,7 @@ class TimedCase {
   const BenchmarkSettings& settings_;
   BenchmarkCaseResult& result_;
   PreparedPlan plan_;
-  bool is_steady_ = false;  // Its first step takes as long as any later one.
+  bool is_steady_ = false;  // Its steps are long and only wait, so the first is like the others.
 };
 
 }  // namespace mergewise

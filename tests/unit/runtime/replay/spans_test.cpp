@@ -178,12 +178,50 @@ TEST(Spans, AnIterationWithAPauseIsLeftOut) {
   EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 40e6);
 }
 
+// The steps take 310 ms each, and their compute hides the first collective for so long.
+RankStamps hiding(const std::vector<Stamp>& hidden_ms) {
+  RankStamps stamps = paused_by(std::vector<Stamp>(hidden_ms.size(), 0));
+  for (std::size_t i = 0; i < hidden_ms.size(); ++i) {
+    StampedSpan& first = stamps.iterations[i].spans[3];
+    first.end = first.begin + hidden_ms[i] * 1'000'000;
+  }
+  return stamps;
+}
+
 TEST(Spans, APauseThatComputeHidesIsLeftOutToo) {
-  RankStamps stamps = paused_by({0, 0, 0});
-  for (IterationStamps& one : stamps.iterations) one.spans[3].end = 170'000'000;
-  stamps.iterations[1].spans[3].end = 195'000'000;
-  const SpanSummary summary = summarize_spans({stamps}, TypicalStep{310e6, 0});
+  const SpanSummary summary = summarize_spans({hiding({10, 35, 10})}, TypicalStep{310e6, 0});
+  EXPECT_TRUE(summary.is_typical);
   EXPECT_EQ(summary.iterations_ns.size(), 2U);
+  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 10e6);
+}
+
+TEST(Spans, AnIterationThatCaughtUpAfterAPauseIsLeftOut) {
+  const SpanSummary summary = summarize_spans({hiding({35, 10, 35})}, TypicalStep{310e6, 0});
+  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 35e6);
+}
+
+TEST(Spans, NoIterationIsTypicalUnlessAnotherHidesAsMuch) {
+  const TypicalStep timed{310e6, 0};
+  EXPECT_FALSE(summarize_spans({hiding({35})}, timed).is_typical);
+  EXPECT_FALSE(summarize_spans({hiding({35, 10})}, timed).is_typical);
+  EXPECT_TRUE(summarize_spans({paused_by({0, 150})}, timed).is_typical);
+}
+
+TEST(Spans, NoiseExcusesADifferenceInHiddenTimeOnlyIfTheLayersCompute) {
+  TypicalStep timed{.median_ns = 310e6, .noise_ns = 40e6};
+  EXPECT_TRUE(summarize_spans({hiding({35, 10})}, timed).is_typical);
+  timed.only_waits = true;
+  EXPECT_FALSE(summarize_spans({hiding({35, 10})}, timed).is_typical);
+}
+
+TEST(Spans, ALaterRecordingAddsItsCountedIterations) {
+  std::vector<RankStamps> all{hiding({35, 10})};
+  RankStamps later = hiding({35, 10});
+  later.counts_first = false;
+  append_recording(all, {later});
+  EXPECT_EQ(all[0].iterations.size(), 3U);
+  const SpanSummary summary = summarize_spans(all, TypicalStep{310e6, 0});
+  EXPECT_TRUE(summary.is_typical);
   EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 10e6);
 }
 
@@ -194,7 +232,7 @@ TEST(Spans, WithoutATypicalIterationTheClosestOneCounts) {
 }
 
 TEST(Spans, AnIterationWithinTheNoiseOfTheTimedStepsIsTypical) {
-  EXPECT_TRUE(summarize_spans({paused_by({30})}, TypicalStep{310e6, 40e6}).is_typical);
+  EXPECT_TRUE(summarize_spans({paused_by({30, 30})}, TypicalStep{310e6, 40e6}).is_typical);
 }
 
 TEST(Spans, PackingAndUnpackingAreOneLabel) {
