@@ -31,6 +31,11 @@ if(NOT Gloo_FOUND)
   set_target_properties(gloo PROPERTIES UNITY_BUILD OFF)  # Gloo does not support unity builds.
   # It relies on headers that libstdc++ 12 and later no longer include transitively.
   target_compile_options(gloo PRIVATE "SHELL:-include array" "SHELL:-include cstdint")
+  # Its query of an interface's speed has a flexible array in the middle of a struct, which g++ 16 rejects. For an old
+  # kernel it uses a simpler query, so it is told that it has one. Gloo only prints that speed.
+  file(CONFIGURE OUTPUT ${gloo_BINARY_DIR}/old_kernel/linux/version.h
+       CONTENT "#define LINUX_VERSION_CODE 0\n#define KERNEL_VERSION(major, minor, patch) 1\n")
+  target_include_directories(gloo PRIVATE ${gloo_BINARY_DIR}/old_kernel)
   target_include_directories(mergewise_gloo SYSTEM INTERFACE ${gloo_SOURCE_DIR} ${gloo_BINARY_DIR})
   install(FILES ${gloo_SOURCE_DIR}/LICENSE DESTINATION share/licenses RENAME gloo)
 endif()
