@@ -33,10 +33,8 @@ for component in Unspecified gpu_checks bundle; do
 done
 ci/packaging/copy_libraries.sh "$bundle" "$(sed -n 's/^BLAS_openblas_LIBRARY:FILEPATH=//p' build/release/CMakeCache.txt)"
 
-# The wheel is built from a copy, because setuptools leaves a build directory next to the sources.
-cp -rL reports "$scratch"
-rm -rf "$scratch/reports/build"
-.venv/bin/python -m pip --quiet wheel --no-deps --wheel-dir "$bundle" "$scratch/reports"
+# The bundle has the binary, so its wheel has only the Python packages.
+SKBUILD_WHEEL_CMAKE=false .venv/bin/python -m pip --quiet wheel --no-deps --wheel-dir "$bundle" .
 
 size=$(du --summarize --apparent-size --block-size=1M "$bundle" | cut -f 1)
 if [ -n "$max_mib" ] && [ "$size" -gt "$max_mib" ]; then

@@ -120,27 +120,24 @@ install_packages() {
 }
 
 # The system's own Python, whatever python3 is first on PATH: it is the one that python3-venv serves.
-install_reports() {
-  local extra=$1 python=/usr/bin/python3 stamp hash copy
-  [ -f reports/pyproject.toml ] || die "reports/pyproject.toml is missing: is this a whole clone?"
-  stamp=.venv/reports$extra.stamp
+install_python_packages() {
+  local extra=$1 python=/usr/bin/python3 stamp hash
+  stamp=.venv/mergewise$extra.stamp
   # The path is included, because a moved environment does not work.
   hash=$( { pwd; "$python" --version
-            find -L reports -type f -not -path '*/__pycache__/*' -not -path 'reports/tests/*' -print0 |
+            find pyproject.toml python/mergewise* reports/mergewise* -type f -not -path '*/__pycache__/*' -print0 |
               LC_ALL=C sort -z | xargs -0 sha256sum; } | sha256sum)
   if [ -x .venv/bin/python ] && [ "$(cat "$stamp" 2>/dev/null)" = "$hash" ]; then return; fi
-  say "installing reports/ into .venv"
+  say "installing the Python packages into .venv"
   if ! [ -x .venv/bin/python ] || ! [ "$(.venv/bin/python -c 'import sys; print(sys.prefix)')" = "$PWD/.venv" ]; then
     "$python" -m venv --clear .venv
   fi
-  # From a copy: setuptools leaves its build directory next to the sources, and would install what was deleted since.
-  copy=$(mktemp -d)
-  cp -rL reports "$copy"
-  rm -rf "$copy/reports/build"
-  .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile "$copy/reports$extra"
+  # The variable leaves the binary out. The pip of Ubuntu 22.04 has no --config-settings for that.
+  SKBUILD_WHEEL_CMAKE=false .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile ".$extra"
+  # This script has no binary behind it, and on PATH it would come before the built program.
+  rm .venv/bin/mergewise
   # The packages' own tests are half of their code. A module that does not compile is no error, as it is none for pip.
   .venv/bin/python -c 'import compileall, re; compileall.compile_dir(".venv/lib", rx=re.compile("/tests/"), quiet=2)'
-  rm -rf "$copy"
   echo "$hash" >"$stamp"
 }
 
@@ -242,15 +239,15 @@ fi
 install_nvtx
 if [ "$packages_only" = yes ]; then exit; fi
 # An environment that has more than was asked for keeps it.
-if [ -e '.venv/reports[test].stamp' ]; then
+if [ -e '.venv/mergewise[test].stamp' ]; then
   extra='[test]'
-elif [ -z "$extra" ] && [ -e '.venv/reports[cpu-test].stamp' ]; then
+elif [ -z "$extra" ] && [ -e '.venv/mergewise[cpu-test].stamp' ]; then
   extra='[cpu-test]'
 fi
 if [ "$tests" = yes ]; then
   # Each installation keeps only one core busy. A pipeline runs both at once, fails if either does, and ends at Ctrl-C.
-  { { install_new_torch; install_training_frameworks; install_rivals; } >&3 | { install_reports "$extra"; install_browser; }; } 3>&1
+  { { install_new_torch; install_training_frameworks; install_rivals; } >&3 | { install_python_packages "$extra"; install_browser; }; } 3>&1
 else
-  install_reports "$extra"
+  install_python_packages "$extra"
 fi
 if [ "$nightly" = yes ]; then install_cuda_torch; fi

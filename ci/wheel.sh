@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Makes the wheel of the distribution `mergewise`: the program, its libraries, configs and manual, and the modules of
-# reports/. With --portable it is built in the conda environment build/portable-env, for glibc 2.28 (docs/install.md).
+# Makes the wheel of the distribution `mergewise`: the program, its libraries, configs and manual, and the Python
+# packages. With --portable it is built in the conda environment build/portable-env, for glibc 2.28 (docs/install.md).
 # Usage: ci/wheel.sh [--portable [--no-gpu]] [DIRECTORY]     (default: out)
 # All code is fully optimized. MERGEWISE_QUICK_BUILD=ON gives the quick build of ci/build.sh, except with --portable.
 set -euo pipefail

@@ -152,7 +152,7 @@ def test_the_size_is_limited_only_on_request(repository, tmp_path, options, word
     for name, body in {"ci/build.sh": "", ".venv/bin/python": "", "bin/patchelf": "", "bin/ldd": "",
                        "bin/cmake": 'mkdir -p "$4/bin"; truncate -s 61M "$4/bin/mergewise"'}.items():
         repository.write(name, f"#!/usr/bin/env bash\n{body}\n").chmod(0o755)
-    for name in ("reports/a.py", "LICENSE", "build/release/CMakeCache.txt"):
+    for name in ("LICENSE", "build/release/CMakeCache.txt"):
         repository.write(name, "")
     done = subprocess.run(["ci/bundle.sh", *options, tmp_path / "bundle"], cwd=repository.root, capture_output=True,
                           text=True, env={**os.environ, "PATH": f"{repository.root}/bin:{os.environ['PATH']}"})

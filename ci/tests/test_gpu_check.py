@@ -158,7 +158,7 @@ esac
 
 def torch_steps(bundle, monkeypatch, probe_status):
     write(bundle, "share/mergewise/cuda_torch/run.py", "")
-    write(bundle, "mergewise_report-1.whl", "")
+    write(bundle, "mergewise-1.whl", "")
     write(bundle, "path/trainer", TORCH % probe_status)
     monkeypatch.setenv("MERGEWISE_CUDA_TORCH_PYTHON", "trainer")
     monkeypatch.delenv("PYTHONPATH", raising=False)
@@ -170,7 +170,7 @@ def torch_steps(bundle, monkeypatch, probe_status):
 def test_each_case_of_pytorch_is_a_step(bundle, monkeypatch):
     done, steps = torch_steps(bundle, monkeypatch, probe_status=0)
     assert done.returncode == 3 and "a.fails failed: on rank 1" in done.stdout
-    assert steps == [("torch a.passes", "ok", f"{bundle}/mergewise_report-1.whl {bundle}/bin/mergewise"),
+    assert steps == [("torch a.passes", "ok", f"{bundle}/mergewise-1.whl {bundle}/bin/mergewise"),
                      ("torch a.needs_more", "left out", "needs 2 GPUs"),
                      ("torch a.fails", "FAILED", "a.fails failed: on rank 1\nmore")]
 

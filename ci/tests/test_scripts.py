@@ -53,7 +53,7 @@ def summary(done):
     (["nightly"], NIGHTLY_JOBS, "--nightly"),
     (["all"], {"cpu", "slow", "gpu", "integration", "asan", "tsan", "headers", *NIGHTLY_JOBS}, "--nightly"),
     (["release", "python", "asan", "tsan"], {"release", "python", "asan", "tsan"}, "--tests"),
-    (["quick", "pretended"], {"quick", "emulated"}, "--tests"),
+    (["quick", "emulated"], {"quick", "emulated"}, "--tests"),
 ])
 def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, parts, needs):
     done = run_tests(stubbed, *asked)
@@ -274,3 +274,5 @@ def test_setup_is_quiet_when_nothing_is_missing():
         done = subprocess.run(["ci/setup.sh", "--tests"], cwd=SOURCE, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
     assert done.stdout == ""
+    assert (SOURCE / ".venv/bin/mergewise-report").exists()
+    assert not (SOURCE / ".venv/bin/mergewise").exists(), "it would come before the built program on PATH"

@@ -242,19 +242,10 @@ def test_the_libraries_come_along(environment: Path) -> None:
     assert (package / "lib/libopenblas.so.0").is_file()
 
 
-def test_both_distributions_say_the_same_of_the_modules() -> None:
-    whole, modules = (tomllib.loads((SOURCE / folder / "pyproject.toml").read_text()) for folder in (".", "reports"))
-    for key in ("version", "requires-python", "dependencies"):
-        assert whole["project"][key] == modules["project"][key]
-    assert whole["project"]["scripts"].items() > modules["project"]["scripts"].items()
-    assert whole["project"]["optional-dependencies"].items() < modules["project"]["optional-dependencies"].items()
-    packages = {package.resolve() for package in SOURCE.glob("reports/mergewise*") if package.suffix != ".egg-info"}
-    assert {SOURCE / name for name in whole["tool"]["scikit-build"]["wheel"]["packages"]} == packages
-    assert set(modules["tool"]["setuptools"]["packages"]) == {
-        ".".join(file.parent.relative_to(package.parent).parts)
-        for package in packages
-        for file in package.rglob("__init__.py")
-    }
+def test_the_distribution_lists_every_package() -> None:
+    listed = tomllib.loads((SOURCE / "pyproject.toml").read_text())["tool"]["scikit-build"]["wheel"]["packages"]
+    packages = {file.parent.resolve() for top in ("python", "reports") for file in SOURCE.glob(f"{top}/*/__init__.py")}
+    assert {SOURCE / name for name in listed} == packages
 
 
 def test_the_sdist_has_every_source_of_the_wheel_and_no_link(tmp_path: Path) -> None:

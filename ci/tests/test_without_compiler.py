@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Both distributions install without a compiler, from a clone and from a git URL."""
+"""The Python packages install without a compiler, from a clone and from a git URL."""
 
 import os
 import re
@@ -105,8 +105,7 @@ def test_an_editable_installation_uses_the_files_of_the_clone(clone: Path, tmp_p
     assert run(commands / "mergewise", "report", "html", RESULT, "-o", "r.html").returncode == 0
 
 
-@pytest.mark.parametrize("words", [f"{OPTION} git+file://{{}}", "{}/reports", "git+file://{}#subdirectory=reports"])
-def test_the_other_sources_install_the_packages(clone: Path, tmp_path: Path, words: str) -> None:
-    commands = install(tmp_path, *words.format(clone).split())
+def test_a_git_url_installs_the_packages(clone: Path, tmp_path: Path) -> None:
+    commands = install(tmp_path, OPTION, f"git+file://{clone}")
     assert run(commands / "mergewise-report", "html", RESULT, "-o", "r.html").returncode == 0
     assert str(tmp_path) in run(commands / "python", "-c", "import mergewise; print(mergewise)").stdout

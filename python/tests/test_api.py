@@ -87,16 +87,9 @@ def test_our_errors_share_a_base_and_keep_their_own(name, base):
 
 def test_every_copy_of_the_version_is_that_of_cmake():
     version = re.search(r"project\(mergewise VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
-    projects = [
-        tomllib.loads((ROOT / name).read_text())["project"] for name in ("pyproject.toml", "reports/pyproject.toml")
-    ]
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     newest_release = re.search(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)[1]
-    assert {
-        mergewise.__version__,
-        mergewise_export.__version__,
-        newest_release,
-        *(project["version"] for project in projects),
-    } == {version}
+    assert {mergewise.__version__, mergewise_export.__version__, newest_release, project["version"]} == {version}
 
 
 @pytest.fixture

@@ -4,12 +4,10 @@
 import ast
 import os
 import sys
-import tomllib
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from mergewise_export import __version__
 from mergewise_export.errors import PassError
 from mergewise_export.passes import CudaClock
 from mergewise_export.times import Pass, summarise
@@ -146,7 +144,3 @@ def test_threads_are_set_before_libraries_are_loaded_and_in_torch(monkeypatch):
 def test_the_package_is_written_for_python_3_8():
     for file in sorted((REPORTS / "mergewise_export").glob("*.py")):
         ast.parse(file.read_text(encoding="utf-8"), feature_version=(3, 8))
-
-
-def test_the_version_is_the_packages():
-    assert tomllib.loads((REPORTS / "pyproject.toml").read_text())["project"]["version"] == __version__

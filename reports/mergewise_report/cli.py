@@ -12,7 +12,7 @@ from mergewise_cli.command_line import Parser, fit_to_standard_error
 from mergewise_export import __version__
 from mergewise_torch.binary import find_binary
 
-from mergewise_report import installation, launches, tracking_commands
+from mergewise_report import launches, tracking_commands
 from mergewise_report.document import Node, ResultError, read
 from mergewise_report.older_builds.advice import with_advice
 from mergewise_report.outputs import reject_input_as_output, write_atomically
@@ -32,8 +32,6 @@ _EXPORT_EXAMPLES = [
 
 
 def main(arguments=None):
-    if conflict := installation.conflict():
-        print(f"mergewise-report: {conflict}", file=sys.stderr)
     is_program = arguments is None
     arguments = sys.argv[1:] if is_program else list(arguments)
     if arguments and arguments[0] in tracking_commands.COMMANDS:

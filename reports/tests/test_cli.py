@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -87,14 +86,6 @@ def test_the_package_runs_as_a_module():
     command = [sys.executable, "-m", "mergewise_report", "html", "--help"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0 and "RESULT" in done.stdout
-
-
-def test_the_version_is_that_of_the_whole_project():
-    root = REPORTS.parent / "CMakeLists.txt"
-    if not root.exists():
-        pytest.skip("not in a checkout of the whole project")
-    project = re.search(r"project\(mergewise VERSION ([\d.]+)", root.read_text())[1]
-    assert re.search(r'^version = "(.*?)"', (REPORTS / "pyproject.toml").read_text(), re.M)[1] == project
 
 
 @pytest.mark.parametrize(("name", "words", "page"), [
