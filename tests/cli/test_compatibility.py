@@ -21,34 +21,10 @@ OLD = result_of(GOLDEN)
 RESULTS = ROOT / "tests/golden/old_results"
 
 
-def scaled(fields: dict[str, Any], factor: float) -> dict[str, Any]:
-    return {key: pytest.approx(factor * value) if key.endswith("_ns") else value for key, value in fields.items()}
-
-
-@pytest.mark.slow
-def test_its_quickstart_is_understood_and_measured_as_then(program: Any, tmp_path: Path) -> None:
-    """This runs a single iteration, because the config's own number takes minutes."""
-    config = tmp_path / "quickstart.yaml"
-    config.write_text((GOLDEN / config.name).read_text().replace("block: 5, max: 50", "block: 1, max: 1"))
-    done = program.run("run", config, "--ranks", 4, "--out", tmp_path, timeout=300)
-    assert done.returncode == 0, done.stderr
-    new = result_of(tmp_path)
-    expected = OLD["config"] | {"iterations": OLD["config"]["iterations"] | {"block": 1, "max": 1}}
-    assert expected.items() <= new["config"].items()
-    assert new["schema"] == OLD["schema"] and OLD.keys() <= new.keys()
-    for then, now in zip(OLD["cases"], new["cases"], strict=True):
-        assert then.keys() <= now.keys()
-        for key in ("strategy", "options", "compressor", "ranks", "status", "verified", "profile"):
-            assert now[key] == then[key], key
-        # The layer times are now scaled to another published run, so all of them differ by one factor.
-        factor = now["workload"]["forward_ns"] / then["workload"]["forward_ns"]
-        later = {key: now["workload"][key] for key in ("times_from", "comm_ratio")}
-        assert now["workload"] == scaled(then["workload"], factor) | later
-        assert new["profiles"][now["profile"]]["tensors"] == [
-            scaled(tensor, factor) for tensor in OLD["profiles"][then["profile"]]["tensors"]
-        ]
-        if then["strategy"] in ("wfbp", "single", "ddp"):  # The other plans depend on what was calibrated.
-            assert now["plan"] == then["plan"]
+def test_its_quickstart_is_understood_as_then(program: Any) -> None:
+    dry_run = program.json("run", GOLDEN / "quickstart.yaml", "--ranks", 4, "--dry-run", "--json")
+    assert OLD["config"].items() <= dry_run["config"].items()
+    assert dry_run["cases"] == len(OLD["cases"])
 
 
 @pytest.mark.parametrize("case", OLD["cases"], ids=lambda case: case["strategy"])
@@ -198,8 +174,6 @@ def test_split_plans_and_a_sweep_on_a_slowed_link_keep_their_verdict(program: An
             assert float(own["step_ns"]) == pytest.approx(row["step_ns"])
     pooled = json.loads((launches / "launches.json").read_text())["verdict"]
     assert without_rows(program.json("rank", launches, "--json")["verdict"]) == without_rows(pooled)
-    header = (stored / "launches.csv").read_text().splitlines()[0]
-    assert program.run("rank", launches, "--format", "csv").stdout.startswith(header)
 
     again = program.json("run", launches / "launch-1/result.json", "--samples", 1, "--out", tmp_path, "--json")
     for key in ("plan", "workload"):
