@@ -157,7 +157,7 @@ def test_bad_input_is_named_before_any_training(commands, case, cause):
 
 
 def test_a_text_saved_on_windows_is_the_same_text(commands):
-    assert commands["same text"] == {"utf-8-sig": True, "utf-16": True}
+    assert commands["same text"] is True
 
 
 @pytest.mark.parametrize("width", [1280, 400])

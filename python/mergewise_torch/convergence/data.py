@@ -2,6 +2,7 @@
 """Reads the images and the text that the models are trained on."""
 
 import gzip
+import io
 import math
 import shutil
 import struct
@@ -80,10 +81,9 @@ def letters(path: Path | None) -> str:
     """Returns the text. The encoding's byte order mark and the kind of line ends do not count."""
     content = _read(path) if path else _bible()
     try:
-        decoded = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
+        decoded = io.TextIOWrapper(io.BytesIO(content), encoding="utf-8-sig").read()
     except UnicodeDecodeError as error:
         raise InputError(f"{path}: byte {error.start} is not {error.encoding}; save the text as UTF-8") from None
-    decoded = decoded.replace("\r\n", "\n").replace("\r", "\n")
     if len(decoded) < MIN_TEXT_LENGTH:
         raise InputError(f"{path or 'bible'}: has {len(decoded)} characters, expected at least {MIN_TEXT_LENGTH}")
     return decoded

@@ -112,11 +112,8 @@ def made_up(directory, task, times):
 
 def same_text(directory, text):
     letters = text.read_text("utf-8").replace("\n", "\r\n")
-    same = {}
-    for encoding in ("utf-8-sig", "utf-16"):
-        (directory / encoding).write_bytes(letters.encode(encoding))
-        same[encoding] = torch.equal(data.text(directory / encoding), data.text(text))
-    return same
+    (directory / "windows.txt").write_bytes(letters.encode("utf-8-sig"))
+    return torch.equal(data.text(directory / "windows.txt"), data.text(text))
 
 
 def main():
