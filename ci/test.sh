@@ -374,7 +374,6 @@ for part in "${@:-cpu}"; do
     extended) asked+=("${extended[@]}") ;;
     nightly) asked+=("${nightly[@]}") ;;
     all) asked+=(cpu "${extended[@]}" "${nightly[@]}") ;;
-    pretended) asked+=(emulated) ;; # Scripts may still use this older name.
     *) asked+=("$part") ;;
   esac
 done

@@ -82,7 +82,6 @@ endfunction()
 
 # mergewise_emulate(NAME [LIBRARY...]): NAME_emulated, the objects of the program NAME on the emulated GPU of tests/emulation/ptx.
 add_custom_target(emulated)
-add_custom_target(pretended DEPENDS emulated)  # Scripts may still use this older name.
 function(mergewise_emulate name)
   add_executable(${name}_emulated $<TARGET_OBJECTS:${name}>)
   target_link_libraries(${name}_emulated PRIVATE mergewise_emulated ${ARGN})

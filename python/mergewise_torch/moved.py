@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps public names importable from the modules in which earlier builds and their pickles have them."""
+"""Keeps public names importable from the modules in which older pickles look for them."""
 
 import sys
 from collections.abc import Callable

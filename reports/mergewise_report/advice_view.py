@@ -3,15 +3,13 @@
 
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 
 from mergewise_report import fields, maps, metrics, untimed
 from mergewise_report.advice import Candidate, SettingAdvice
 from mergewise_report.figures import timeline
 from mergewise_report.figures.advised_step import Step
 from mergewise_report.jobs import Job
-from mergewise_report.rendering import render
-from mergewise_report.results import Case, Result, load_with_advice
+from mergewise_report.results import Case, Result
 from mergewise_report.rows import slowdown_remark
 from mergewise_report.units import change_text, percent
 
@@ -37,12 +35,6 @@ class AdviceMap:
     map: maps.Map
     legend: list[tuple[str, str]]
     assumptions: list[str]
-
-
-def advice_html(path: str | Path) -> str:
-    """Returns the advice for every setting of a result file as its page has it, without drawing anything."""
-    found = by_setting(load_with_advice(path))
-    return "".join(render("advice.html.j2", advice=advice, has_table=True) for own in found.values() for advice in own)
 
 
 def by_setting(result: Result) -> dict[Hashable, list[SettingAdvice]]:

@@ -1,15 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page of the papers reproduced: `python -m mergewise_report.reproduction reproduce.json -o report.html`.
+"""The page of the papers reproduced, from what `mergewise reproduce PAPER --out reproduce.json` wrote."""
 
-Reads what `mergewise reproduce PAPER --out reproduce.json` wrote. Exit codes: 0 fine, 2 bad input or no place to write.
-"""
-
-import argparse
-import sys
-from pathlib import Path
-
-from mergewise_report.document import Node, ResultError, read
-from mergewise_report.outputs import reject_input_as_output, write_atomically
+from mergewise_report.document import Node
 from mergewise_report.papers import Claim, Column, Paper, Table
 from mergewise_report.rendering import render
 from mergewise_report.units import DASH, MINUS
@@ -23,31 +15,6 @@ _SOURCES = {
     "bcaffe_2018_k80_10gbe.csv": f"the function realdata_speedup in scripts/gmwfbp.py of {_BCAFFE}, and the layer times "
     "for traces/googlenet_k80.json from its logdata/tmp8comm.log",
 }
-
-
-def main(arguments: list[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m mergewise_report.reproduction",
-        description="Writes an HTML page that compares published results with those of Mergewise.",
-    )
-    parser.add_argument("results", metavar="REPRODUCTION", help="output of `mergewise reproduce`")
-    parser.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
-    options = parser.parse_args(arguments)
-    try:
-        papers = load(options.results)
-        reject_input_as_output(options.output, [options.results])
-        write_atomically(Path(options.output), build(papers))
-    except ResultError as error:
-        print(f"mergewise-report: {error}", file=sys.stderr)
-        return 2
-    except KeyboardInterrupt:
-        return 130
-    return 0
-
-
-def load(path: str | Path) -> list[Paper]:
-    """The papers of a file; ResultError names the place of what is wrong with it."""
-    return papers_from(read(path))
 
 
 def papers_from(root: Node) -> list[Paper]:
@@ -129,7 +96,3 @@ def _cell(node: Node, column: Column) -> str:
     text = f"{number:.{column.digits}f}"
     negative = text.startswith("-") and float(text) != 0
     return (MINUS if negative else "") + text.lstrip("-")
-
-
-if __name__ == "__main__":
-    sys.exit(main())

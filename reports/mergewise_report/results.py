@@ -6,7 +6,6 @@ from dataclasses import replace
 from mergewise_report import advice, causes, document, gpu, judgements, limits, stored_labels, wire
 from mergewise_report.document import Node
 from mergewise_report.host_records import host_records
-from mergewise_report.older_builds.advice import with_advice
 from mergewise_report.older_builds.cases import completed_case
 from mergewise_report.older_builds.changes import Judge, SampleJudge, interval_verdicts
 from mergewise_report.older_builds.facts import facts_of
@@ -39,10 +38,6 @@ STATUSES = ("ok", "partial", "failed", "skipped")
 def load(path):
     """Reads and checks a result file. Throws ResultError: unreadable, not JSON, not this schema."""
     return result_from(document.read(path))
-
-
-def load_with_advice(path) -> Result:
-    return with_advice(load(path))
 
 
 def unranked_from(root: Node, profiles=None) -> Result:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 import sample_simulation
-from mergewise_report import advice_view, page, simulation
+from mergewise_report import page, simulation
 from mergewise_report.document import ResultError
 from mergewise_report.figures import advised_step, canvas
 from mergewise_report.older_builds import advice as older_advice
@@ -25,7 +25,7 @@ def steps_of(result: Result) -> list[advised_step.Step]:
     return list((group.steps or group.answers[0][1]).renditions.data)
 
 
-def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document: Document, tmp_path: Path) -> None:
+def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document: Document) -> None:
     document = advised(document, doubt="The default's time is in doubt.")
     (setting,) = document["advice"]["settings"]
     setting["candidates"][1]["bucket_cap_mb_list"] = [0.8836, 12]
@@ -35,8 +35,6 @@ def test_every_sentence_and_cell_is_shown_once_as_stored(undrawn: Page, document
         assert words_of(made).count(" ".join(text.replace("`", "").split())) == 1, text
     assert re.findall(r'<tr class="advised">\s*<th scope="row">(.*?)<', made) == ["int8"]
     assert "trace.json in Perfetto" in words_of(made) and "bucket_cap_mb_list=[0.8836, 12]" in made
-    (tmp_path / "result.json").write_text(json.dumps(document))
-    assert setting["headline"] in advice_view.advice_html(tmp_path / "result.json") in made
 
 
 def test_a_page_has_no_advice_of_its_own(undrawn: Page, document: Document) -> None:

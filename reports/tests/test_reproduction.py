@@ -7,7 +7,7 @@ from html.parser import HTMLParser
 import pytest
 
 from mergewise_report import cli, paper_figures, reproduction
-from mergewise_report.document import Node, ResultError
+from mergewise_report.document import Node, ResultError, read
 from mergewise_report.figures import scaling
 
 SAMPLE = {
@@ -44,7 +44,7 @@ SAMPLE = {
 def page_of(tmp_path, document):
     file = tmp_path / "reproduce.json"
     file.write_text(json.dumps(document))
-    return reproduction.build(reproduction.load(file))
+    return reproduction.build(reproduction.papers_from(read(file)))
 
 
 class Balance(HTMLParser):
@@ -109,9 +109,9 @@ def test_command_writes_the_page_or_says_what_is_wrong(tmp_path, capsys):
     file = tmp_path / "reproduce.json"
     file.write_text(json.dumps(SAMPLE))
     page = tmp_path / "report.html"
-    assert reproduction.main([str(file), "-o", str(page)]) == 0
+    assert cli.main(["html", str(file), "-o", str(page)]) == 0
     assert page.read_text("utf-8").startswith("<!DOCTYPE html>")
-    assert reproduction.main([str(tmp_path / "missing.json"), "-o", str(page)]) == 2
+    assert cli.main(["html", str(tmp_path / "missing.json"), "-o", str(page)]) == 2
     assert "missing.json: cannot be read" in capsys.readouterr().err
 
 
@@ -134,18 +134,17 @@ def test_a_reproduction_shares_its_page_with_no_other_file(tmp_path, document, c
 def test_the_page_never_replaces_the_reproduction(tmp_path):
     file = tmp_path / "reproduce.json"
     file.write_text(json.dumps(SAMPLE))
-    assert reproduction.main([str(file), "-o", str(file)]) == 2
+    assert cli.main(["html", str(file), "-o", str(file)]) == 2
     assert json.loads(file.read_text()) == SAMPLE
 
 
-@pytest.mark.parametrize("main", [reproduction.main, lambda rest: cli.main(["html", *rest])])
-def test_out_and_output_mean_one_thing(tmp_path, capsys, main):
+def test_out_and_output_mean_one_thing(tmp_path, capsys):
     file = tmp_path / "reproduce.json"
     file.write_text(json.dumps(SAMPLE))
     for flag in ("--out", "--output"):
-        assert main([str(file), flag, str(tmp_path / flag)]) == 0 and (tmp_path / flag).exists()
+        assert cli.main(["html", str(file), flag, str(tmp_path / flag)]) == 0 and (tmp_path / flag).exists()
     with pytest.raises(SystemExit):
-        main(["--help"])
+        cli.main(["html", "--help"])
     assert re.search("--out(, --output)? FILE", capsys.readouterr().out)
 
 

@@ -9,7 +9,7 @@ import re
 from pathlib import Path
 
 import pytest
-from mergewise_report.advice_view import advice_html
+from advice_text import advice_html
 from processes import ROOT, result_of
 
 pytestmark = pytest.mark.gated

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
-from mergewise_report.advice_view import advice_html
+from advice_text import advice_html
 from processes import result_of
 
 JOB = "--model resnet50 --batch 64 --gpu v100 --nodes 2 --network-gbps 4.5"

@@ -4,9 +4,3 @@
 It measures the user's step, plans buckets, and times the best plans against the user's current setting. Start reading
 at find.py, which calls the other modules in order. The parts that tune() also uses are in mergewise_torch.search.
 """
-
-from mergewise_torch.errors import BucketError
-from mergewise_torch.moved import public_names
-
-__getattr__ = public_names(__name__, "find_buckets")
-__all__ = ["BucketError", "find_buckets"]  # noqa: F822

@@ -7,16 +7,5 @@ Start reading at call.py. The package is not called `compression`, since that wo
 from mergewise_torch.compressing.codec import Codec
 from mergewise_torch.compressing.settings import Settings, settings_of
 from mergewise_torch.compressing.state import CompressionState, compression_hook
-from mergewise_torch.errors import CompressionError
-from mergewise_torch.moved import public_names
 
-__getattr__ = public_names(__name__, "compression")
-__all__ = [
-    "Codec",
-    "CompressionError",
-    "CompressionState",
-    "Settings",
-    "compression",
-    "compression_hook",
-    "settings_of",
-]  # noqa: F822
+__all__ = ["Codec", "CompressionState", "Settings", "compression_hook", "settings_of"]

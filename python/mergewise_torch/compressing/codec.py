@@ -71,11 +71,6 @@ class Codec:
         self._shared.reserve(self, self.device, self.shared_scratch_bytes)
         self._lock = threading.Lock()
 
-    @property
-    def memory_floats(self) -> int:
-        """The earlier name of `state_floats`."""
-        return self.state_floats
-
     def message_bytes(self, iteration: int = 0) -> int:
         """Returns the size of one rank's message. Only the warm-up of dgc makes it depend on the iteration."""
         return int(self._format(iteration).message_bytes)

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import torch
 
-from mergewise_torch.compressing import CompressionError
 from mergewise_torch.convergence import page, step_times, tasks, variants
 from mergewise_torch.convergence.errors import InputError, RunError
 from mergewise_torch.convergence.experiment import POINTS, Experiment
 from mergewise_torch.convergence.store import Store, write
 from mergewise_torch.convergence.summary import summarize
+from mergewise_torch.errors import CompressionError
 from mergewise_torch.kernels import library
 
 TASKS = (tasks.Images.name, tasks.Text.name)

@@ -10,8 +10,3 @@
 
 The parts that find_buckets() also uses are in mergewise_torch.search.
 """
-
-from mergewise_torch.moved import public_names
-
-__getattr__ = public_names(__name__, "tune", "Tuning")
-__all__ = ["Tuning", "tune"]  # noqa: F822

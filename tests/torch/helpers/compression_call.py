@@ -113,7 +113,7 @@ def no_pointer_is_passed_unchecked():
 
 
 def state_floats_keeps_its_earlier_name():
-    assert [Codec(spec, [(9,)], 2).memory_floats for spec in ("fp16", "topk", "dgc")] == [0, 1, 2]
+    assert [Codec(spec, [(9,)], 2).state_floats for spec in ("fp16", "topk", "dgc")] == [0, 1, 2]
 
 
 def the_cuda_library_loads_without_a_driver_and_says_what_it_needs():

@@ -18,7 +18,6 @@ from mergewise_torch import output
 from mergewise_torch.search.candidate import Buckets
 from mergewise_torch.tuning import compressed
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "examples"))
 TUNE = {"compress": "topk,density=0.01", "strategy": "omgs", "steps": 10}
 SAVED, STEPS = 12, 16
 draw = torch.Generator().manual_seed(0)
@@ -37,8 +36,7 @@ class Net(torch.nn.Module):
 
 
 def new_trainer(directory, fixed="", **options):
-    from mergewise_torch.callbacks.trainer import CompressCallback
-    from trainer_callback import TuneCallback
+    from mergewise_torch.callbacks.trainer import CompressCallback, TuneCallback
     from transformers import Trainer, TrainingArguments
 
     arguments = TrainingArguments(
@@ -120,8 +118,7 @@ def with_accelerate(directory, resumes, fixed=""):
 
 def with_lightning(directory, resumes, finds_rate=False, fits_again=False, fixed=""):
     import lightning
-    from lightning_callback import TuneCallback
-    from mergewise_torch.callbacks.lightning import CompressCallback
+    from mergewise_torch.callbacks.lightning import CompressCallback, TuneCallback
 
     class Task(lightning.LightningModule):
         def __init__(self):
