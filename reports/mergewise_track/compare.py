@@ -62,25 +62,20 @@ def run_values(measurements: list[Measurement]) -> list[float]:
     return [measurement.value for measurement in measurements if measurement.value]
 
 
-def _on_any_ranks(case: list[Measurement], batch: int = 0) -> str:
-    """Returns the name of a case without its number of ranks, and with another batch if one is given."""
-    fields = {key: value for key, value in case[0].fields.items() if key != "ranks"}
-    return name_of(fields | {"batch": str(batch)} if batch and "batch" in fields else fields)
+def _on_any_ranks(case: list[Measurement]) -> str:
+    """Returns the name of a case without its number of ranks."""
+    return name_of({key: value for key, value in case[0].fields.items() if key != "ranks"})
 
 
 def _pairs(
     base: list[Measurement], new: list[Measurement]
 ) -> Iterator[tuple[str, list[Measurement], list[Measurement]]]:
     olds, news = by_case(base), by_case(new)
-    # An unpaired case is paired with one that differs only in ranks, or in a batch that a release changed.
-    # It is then reported as not comparable, not missing.
+    # An unpaired case is paired with one that differs only in ranks. It is then not comparable, not missing.
     spare: dict[str, list[str]] = {}
-    old_names = set(map(_on_any_ranks, olds.values()))
     for name, measurements in news.items():
         if name not in olds:
-            own = _on_any_ranks(measurements)
-            earlier = None if own in old_names else _on_any_ranks(measurements, measurements[0].details.earlier_batch)
-            spare.setdefault(earlier or own, []).append(name)
+            spare.setdefault(_on_any_ranks(measurements), []).append(name)
     for name, measurements in olds.items():
         others = [name] if name in news else spare.get(_on_any_ranks(measurements))
         yield name, measurements, news.pop(others.pop(0)) if others else []
@@ -99,8 +94,6 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
 
 
 def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
-    if new[0].details.earlier_batch and old[0].fields.get("batch") != new[0].fields.get("batch"):
-        return release_changes.BATCH_CHANGED
     runs = [(run.details, run.software) for run in old + new if run.value]
     fits = combinations([run for run in _details(old + new) if run.ratio_batch], 2)
     return next(

@@ -30,7 +30,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     planner: int = 1  # The latest method of `run` that changed how this case gets its plan.
     work: int = 1  # The latest method that changed what a GPU executes for this case.
     predictor: int = 1  # The latest method that changed how a run predicts this case's step.
-    earlier_batch: int = 0  # The batch that the same shipped config had in earlier builds, if that was another.
+    earlier_batch: int = 0  # Only the entries of earlier builds have it, and an export must keep it.
     ratio_batch: int = 0  # The batch of a case that asks for a `comm_ratio`, which identifies it instead.
     scaled: bool = False  # The run multiplied the simulated layer times to reach that ratio.
     # The sum of a step's collectives in ns, without the waits for other ranks. The key names what was sent.
@@ -38,7 +38,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     # Each run's id and its value, which is 0 if it has none. Other benchmarks and older results have no ids.
     runs: dict[str, Amount] = {}
     buckets: dict[str, int] = {}  # The number of buckets of each plan, by the plan's id.
-    earlier_name: str = ""  # The name that the case had with `earlier_batch`.
+    earlier_name: str = ""  # Like `earlier_batch`.
     problem: problems.Kind | None = None  # Only an entry of a history that has no value for the case has it.
     waits: str = ""  # The waits of a slowed link, in words.
     # One all-reduce of the model's gradients before any slowing, if the run fitted its own job to a ratio.
@@ -122,7 +122,6 @@ def pooled(runs: Sequence[Details]) -> Details:
         planner=max(run.planner for run in runs),
         work=max(run.work for run in runs),
         predictor=max(run.predictor for run in runs),
-        earlier_batch=max(run.earlier_batch for run in runs),
         ratio_batch=max(run.ratio_batch for run in runs),
         scaled=any(run.scaled for run in runs),
         collectives=_medians(run.collectives for run in runs),
@@ -131,7 +130,6 @@ def pooled(runs: Sequence[Details]) -> Details:
         predicted=_medians(run.predicted for run in runs),
         runs=run_ids(runs),
         buckets=buckets_by_plan(runs),
-        earlier_name=max(run.earlier_name for run in runs),
         waits=" and ".join(sorted({run.waits for run in runs} - {""})),
         link_ns=_known_median(run.link_ns for run in runs),
         sample_ns=_known_median(run.sample_ns for run in runs),

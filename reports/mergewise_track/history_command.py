@@ -36,7 +36,6 @@ from mergewise_track.readers.content import content_of
 from mergewise_track.readers.files import MEASUREMENTS, read_side
 from mergewise_track.verdicts import Comparison, Row
 
-_ALIASES = {"baseline": ["anchor"]}
 _EXIT_CODES = "Exit codes: 0 success; 2 bad input or usage; 3 too little was measured. See docs/tracking.md."
 _LABEL = "a label from `list`, its first 6 or more letters, or the commit's hash"
 
@@ -393,7 +392,6 @@ def declare(parser: argparse.ArgumentParser) -> None:
         name = action.__name__.lstrip("_")
         below[name] = actions.add_parser(
             name,
-            aliases=_ALIASES.get(name, []),
             help=action.__doc__,
             description=action.__doc__,
             examples=EXAMPLES[f"history {name}"],

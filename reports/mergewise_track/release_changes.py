@@ -31,7 +31,6 @@ RULE_CHANGED = Change(
     remedy="name its option `completion`, or measure both sides with one release",
 )
 HOROVOD_RULE = option_key("horovod", "completion")
-BATCH_CHANGED = Change("a release of Mergewise raised its batch in the config `cluster`")
 
 
 def ratio_change(old: Details, new: Details) -> Change | None:

@@ -7,8 +7,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import yaml
-from mergewise_track.readers.methods import CLUSTER_BATCHES
 
 OLD = Path(__file__).resolve().parents[1] / "golden/old_results/b025aeb5/table.json"
 
@@ -55,25 +53,18 @@ def test_a_history_starts_again_for_the_changed_plans(mergewise, results):
     assert outcome(mergewise("history check --json")) == (0, ["same", *["not comparable"] * 2])
 
 
-@pytest.mark.parametrize("batches", [(64, 64), (32, CLUSTER_BATCHES["resnet50"][1])])
-def test_changed_work_on_gpus_is_not_comparable(mergewise, results, batches):
-    for result, batch in zip(results, batches, strict=True):
+def test_changed_work_on_gpus_is_not_comparable(mergewise, results):
+    for result in results:
         result["environment"]["gpu"] = {"name": "H100"}
         result["config"] |= {"name": "cluster", "compute": {"mode": "gemm"}}
         result["cases"] = [case for case in result["cases"] if case["strategy"] == "ddp"]
-        result["cases"][0]["workload"] |= {"name": "resnet50", "batch": batch}
+        result["cases"][0]["workload"] |= {"name": "resnet50", "batch": 64}
     for file in runs("old", results[0], 9) + runs("new", results[1], 3, ("ddp",)):
         assert mergewise("history add", file, "--label", file.parent.name + file.stem).code == 0
     mergewise("history baseline old0")
     for command in ("compare old new --json", "history check --json"):
         code, verdicts = outcome(mergewise(command))
         assert code != 1 and set(verdicts) - {"unclear"} == {"not comparable"}
-
-
-def test_the_tracker_knows_the_batches_of_the_shipped_config():
-    shipped = yaml.safe_load((OLD.parents[4] / "configs/cluster.yaml").read_text())["workloads"]
-    batches = {job["model"]: job["batch"] for job in shipped if "comm_ratio" not in job}
-    assert batches == {name: new for name, (_, new) in CLUSTER_BATCHES.items()}
 
 
 def test_only_the_corrected_inputs_excuse_another_prediction(mergewise):

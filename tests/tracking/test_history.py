@@ -211,10 +211,10 @@ def test_a_case_that_failed_at_the_baseline_is_compared_with_the_time_before(mer
     assert mergewise(CHECK).code == 1
 
 
-def test_anchor_is_an_alias_of_baseline(mergewise, add):
+def test_the_json_of_a_baseline_calls_it_the_anchor(mergewise, add):
     add([1] * 3)
-    assert mergewise("history anchor n1").out.startswith("The baseline is now n1; before, it was n0.")
-    done = json.loads(mergewise("history anchor n2 --case ddp --format json").out)
+    assert mergewise("history baseline n1").out.startswith("The baseline is now n1; before, it was n0.")
+    done = json.loads(mergewise("history baseline n2 --case ddp --format json").out)
     assert (done["anchor"], done["before"], store.read(DB).case_anchors) == ("n2", "n1", {name("ddp"): "n2"})
 
 

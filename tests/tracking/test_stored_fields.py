@@ -22,7 +22,7 @@ def edited(mergewise, edit):
 
 def without_fields(addition):
     for details in addition.get("details", {}).values():
-        for key in ("problem", "buckets", "earlier_name"):
+        for key in ("problem", "buckets"):
             details.pop(key, None)
 
 
@@ -52,12 +52,16 @@ def test_a_changed_plan_is_named_by_its_buckets(mergewise):
         assert "1 bucket -> 2 buckets" in done.out
 
 
-def test_a_batch_that_a_release_raised_is_not_missing(mergewise):
-    for label, method, batch in (("a", 2, 32), ("b", 3, 256)):
-        document = json.loads(result({"ddp": 1}, workload={"name": "resnet50", "batch": batch}))
-        add(mergewise, label, json.dumps(document | {"method": method, "config": {"name": "cluster"}}))
-    for done in (mergewise(CHECK), edited(mergewise, without_fields)):
-        assert done.verdicts["ddp on resnet50, batch 32, 4 ranks"] == "not comparable"
+def test_the_fields_that_only_earlier_builds_wrote_are_kept(mergewise):
+    earlier = {"earlier_batch": 32, "earlier_name": "ddp on net, batch 32, 4 ranks"}
+
+    def with_earlier(addition):
+        addition["details"]["0"] |= earlier
+
+    add(mergewise, "a", result({"ddp": 1}))
+    assert edited(mergewise, with_earlier).cases == mergewise(CHECK).cases
+    (addition,) = json.loads(mergewise("history export --db with_earlier.db").out)["additions"]
+    assert addition["details"]["0"].items() >= earlier.items()
 
 
 @pytest.mark.parametrize("renamed", [False, True])

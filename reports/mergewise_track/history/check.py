@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from mergewise_track import causes, collectives, fitted_jobs, inference, release_changes, stalls, step_parts
+from mergewise_track import causes, collectives, fitted_jobs, inference, stalls, step_parts
 from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS
@@ -44,8 +44,6 @@ class _Check:
         for line in lines:
             for name in {line.series.name, line.series.on_any_ranks}:
                 self.by_name.setdefault(name, []).append(line)
-        earlier_names = {line.details.get(self.newest, NO_DETAILS).earlier_name for line in lines}
-        self.replaced = earlier_names | {history.renamed[name] for name in earlier_names & history.renamed.keys()}
 
     def _namesakes(self, line: Line) -> list[Line]:
         """Returns the lines of the same case on all machines. A renamed line may name other ranks than it ran on."""
@@ -72,16 +70,6 @@ class _Check:
             )
         if not expected or any(self._succeeds(other, line) for other in self._namesakes(line)):
             return None
-        if line.series.name in self.replaced:
-            return Row(
-                line.name,
-                "not comparable",
-                f"{release_changes.BATCH_CHANGED.text}: move the baseline",
-                unit=line.series.unit,
-                base=line.values[-1],
-                due=False,
-                why_not_comparable=release_changes.BATCH_CHANGED.text,
-            )
         advice = (
             f"last measured at {self.labels[line.entries[-1]]}: measure it again, `history rename` it, or end it "
             "with `history baseline --case`"

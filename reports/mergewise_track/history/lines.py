@@ -224,7 +224,7 @@ def lines_of(history: History) -> list[Line]:
     counted = known_runs.Counted()
     for entry, additions in enumerate(history.entries.values()):
         for index, details in (item for addition in additions for item in addition.details.items()):
-            lines[index].details[entry] = completed(details, lines[index].series.name)
+            lines[index].details[entry] = completed(details)
         for index, value, software in ((*item, part.software) for part in additions for item in part.values.items()):
             lines[index].software[entry] = software
             if isinstance(value, str):

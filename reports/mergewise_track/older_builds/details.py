@@ -12,14 +12,11 @@ from mergewise_track.causes import GRADIENTS
 from mergewise_track.details import Details
 
 
-def completed(details: Details, case_name: str) -> Details:
+def completed(details: Details) -> Details:
     """Returns the details with the fields that their build did not have yet."""
     if details.plans and not details.buckets:
         counts = {plan: int(found[0]) for plan in details.plans if (found := re.match(r"[0-9]{1,9}", plan))}
         details = structs.replace(details, buckets=counts)
-    if details.earlier_batch and not details.earlier_name:
-        name = re.sub(r", batch \d+", f", batch {details.earlier_batch}", case_name)
-        details = structs.replace(details, earlier_name=name)
     if details.ratio_batch and not (details.link_ns or details.pinned or details.waits):
         latency, per_mib = (details.costs.get(f"all_reduce {part}", 0) for part in ("latency", "per MiB"))
         details = structs.replace(details, link_ns=latency + per_mib * details.layers.get(GRADIENTS, 0) / 2**20)

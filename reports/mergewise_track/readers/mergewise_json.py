@@ -136,10 +136,6 @@ def _measured(case: Case) -> tuple[float | None, problems.Problem | None]:
     return value, problems.Problem("untimed", "it has no samples") if value is None else None
 
 
-def _name_with_batch(fields: Fields, batch: int) -> str:
-    return name_of(fields | {"batch": str(batch)} if "batch" in fields else fields)
-
-
 def _with_relative_steps(cases: Sequence[Case], found: list[Measurement]) -> list[Measurement]:
     """Adds to each case with a ratio its step against the DDP of its job, and against its prediction."""
 
@@ -184,10 +180,8 @@ def _overlap_cost(case: Case) -> float:
     return quotient(case.predicted_ns, case.predicted_ns - case.predicted_parts.slowdown_ns)
 
 
-def _details(
-    case: Case, fields: Fields, result: Result, config: Config, profile: Profile | None, value: float | None
-) -> Details:
-    workload, plan, earlier_batch = case.workload, case.plan, methods.earlier_batch(case, result, config)
+def _details(case: Case, result: Result, config: Config, profile: Profile | None, value: float | None) -> Details:
+    workload, plan = case.workload, case.plan
     costs = costs_of(profile, plan, case.compressor_id, workload.bytes or 0) if profile and plan else {}
     calibrated = any(calibration.profile == case.profile for calibration in result.calibrations)
     beside_compute = calibrated and config.has_real_gemms
@@ -208,8 +202,6 @@ def _details(
         planner=planner,
         work=methods.work_of(case, result, config, profile),
         predictor=methods.predictor_of(case, result, config),
-        earlier_batch=earlier_batch,
-        earlier_name=_name_with_batch(fields, earlier_batch) if earlier_batch else "",
         ratio_batch=ratio_batch,
         sample_ns=0 if workload.time_scale else quotient(passes_ns, ratio_batch),
         unscaled_ns=quotient(passes_ns, workload.time_scale),
@@ -271,7 +263,7 @@ def measurements(result: Result) -> list[Measurement]:
                 software[case.communicator] | options,
                 problem,
                 legacy=LegacyKey(earlier, machine, until=3) if earlier != fields else None,
-                details=_details(case, fields, result, config, profiles.get(case.profile), value),
+                details=_details(case, result, config, profiles.get(case.profile), value),
             )
         )
     return _with_relative_steps(result.cases, found)

@@ -27,14 +27,6 @@ class Method(IntEnum):
     OWN_OPERANDS = 10
 
 
-# The batches of the config `cluster`, before and since FASTER_KERNELS.
-CLUSTER_BATCHES = {
-    "resnet50": (32, 256),
-    "inception_v3": (32, 448),
-    "densenet121": (32, 384),
-    "bert_base": (16, 288),
-    "gpt2": (4, 56),
-}
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
 # From this rate on, OWN_PRIORITIES left a single GPU's emulated link as it was.
 _FAST_NETWORK_GBPS = 100
@@ -144,11 +136,3 @@ def model_of(case: Case, result: Result) -> int:
         Method.OWN_PRIORITIES: result.simulated and case.cluster and (gathers_16_bits or result.verdict.clusters),
     }
     return _latest(result.method, changes)
-
-
-def earlier_batch(case: Case, result: Result, config: Config) -> int:
-    """Returns the batch that this case of the config `cluster` had before FASTER_KERNELS, or 0."""
-    if result.method < Method.FASTER_KERNELS or config.name != "cluster":
-        return 0
-    # Each of these models has a batch of its own, so the batch tells which one a case has.
-    return next((old for old, new in CLUSTER_BATCHES.values() if new == case.workload.batch), 0)
