@@ -5,13 +5,16 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from statistics import median
-from typing import Annotated
+from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
 from mergewise_track import problems
 
 Amount = Annotated[float, Meta(ge=0, le=1e30)]
+# Whether `min_latency` made a job with a ratio wait, and whether the link's rate was slowed too. It is "" for a job
+# without a ratio, and for the methods in which `min_latency` applied only to a link that needed slowing.
+MinLatency = Literal["", "unused", "with_rate", "alone"]
 
 
 class Details(Struct, frozen=True, omit_defaults=True):
@@ -57,6 +60,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     stalling: Amount = 0  # The same, but without a stall that is the only one of its run.
     overlap_cost: Amount = 0  # A fitted job's predicted step, divided by that without the slowdown of its compute.
     label: str = ""  # What `run` calls the case's strategy, if that is more than its id.
+    min_latency: MinLatency = ""
 
     @property
     def passes_ns(self) -> float:
@@ -140,4 +144,5 @@ def pooled(runs: Sequence[Details]) -> Details:
         stalling=_known_median(run.stalling for run in runs),
         overlap_cost=_known_median(run.overlap_cost for run in runs),
         label=runs[-1].label,
+        min_latency=max(run.min_latency for run in runs),
     )

@@ -55,6 +55,12 @@ def _differences(old: DeterministicFields, new: DeterministicFields) -> Iterator
             yield f"the {what} went from {was:,.0f} to {now:,.0f}{unit} ({now - was:+,.0f})"
 
 
+def _is_modeled_anew(old: DeterministicFields, new: DeterministicFields) -> bool:
+    """If both sides come from after a release's change, only the user's own edit can have made it apply to one."""
+    spans_the_change = min(old.method, new.method) < max(old.model, new.model)
+    return (old.model != new.model and spans_the_change) or old.simple_schedule != new.simple_schedule
+
+
 def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
     if old.problem_kind == new.problem_kind == "skipped":
         return Row(name, "skipped", printable(f"on both sides, {new.problem}"), due=False)
@@ -68,7 +74,7 @@ def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
     if old.planner != new.planner and (old.ends, old.sending) != (new.ends, new.sending):
         return Row(name, "not comparable", f"{PLANNER_CHANGED.text}: make both sides with one release", due=False)
     said = printable("; ".join(_differences(old, new)))
-    if said and old.model != new.model:
+    if said and _is_modeled_anew(old, new):
         return Row(name, "not comparable", f"{MODEL_CHANGED.text}: make both sides with one release")
     return Row(
         name_of(new.fields | nonempty_fields({"workload": new.workload})),

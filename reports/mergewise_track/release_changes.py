@@ -21,7 +21,7 @@ class Change(NamedTuple):
 
 
 PLANNER_CHANGED = Change("its plan is made in another way since a release of Mergewise", due=False)
-MODEL_CHANGED = Change("a release of Mergewise changed how it models a cluster or an update")
+MODEL_CHANGED = Change("a release of Mergewise changed how it models this case")
 WORK_CHANGED = Change("a release of Mergewise changed the work of its step")
 PREDICTION_CHANGED = Change("its step is judged against its prediction, which a release of Mergewise changed")
 CLOCK_CHANGED = Change("only one side has virtual times", remedy="measure both sides on real GPUs")
@@ -61,13 +61,20 @@ def change_between(old: Details, old_software: Fields, new: Details, new_softwar
         return CLOCK_CHANGED
     if len({old_software.get(HOROVOD_RULE), new_software.get(HOROVOD_RULE)} - {None}) > 1:
         return RULE_CHANGED
-    if old.work != new.work:
+    if old.work != new.work or _gained_latency(old, new) or _gained_latency(new, old):
         return WORK_CHANGED
     if old.predictor != new.predictor and _is_judged_by_prediction(old, new):
         return PREDICTION_CHANGED
     if layers := _layer_times(old, old_software, new, new_software):
         return Change(layers)
     return PLANNER_CHANGED if old.planner != new.planner and old.plans.keys() != new.plans.keys() else None
+
+
+def _gained_latency(earlier: Details, later: Details) -> bool:
+    """Whether `later` waits for `min_latency` on a link that the method of `earlier` left alone."""
+    if earlier.min_latency or not earlier.ratio_batch:
+        return False
+    return later.min_latency == "alone" or (later.min_latency == "with_rate" and not earlier.waits)
 
 
 def _is_judged_by_prediction(old: Details, new: Details) -> bool:

@@ -172,3 +172,36 @@ def test_a_history_does_not_mix_virtual_times_with_real_ones(mergewise, virtual_
             (case,) = done.cases.values()
             assert (done.code, case["verdict"]) == (3, "not comparable") and "virtual" in case["why_not_comparable"]
     assert [len(case["entries"]) for case in json.loads(mergewise("history show ddp --json").out)["cases"]] == [9, 9]
+
+
+def with_ratio(method, waits, steps):
+    """`waits` are those of the slowed link, for each collective and for each byte."""
+    link = waits and {"factor": 2, "latency_ns": waits[0], "ns_per_byte": waits[1]}
+    job = {"name": "net", "batch": 8, "bytes": 1000, "requested_comm_ratio": 1, "slowed_link": link}
+    document = json.loads(result(steps, workload=job, profile="net", predicted_ns=1e6))
+    return json.dumps(document | {"method": method, "profiles": {"net": {"all_reduce": {"b_ns_per_byte": 5000}}}})
+
+
+@pytest.mark.parametrize(
+    ("methods", "before", "after", "verdict"),
+    [
+        ((10, 12), None, (470, 0), "not comparable"),
+        ((11, 12), None, (470, 0.01), "not comparable"),
+        ((12, 10), (470, 0), None, "not comparable"),
+        ((10, 12), (470, 1), (470, 1), "slower"),
+        ((10, 12), None, None, "slower"),
+        ((12, 12), (470, 0.01), (470, 0), "slower"),
+        ((12, 12), None, (470, 0), "slower"),
+    ],
+    ids=str,
+)
+def test_min_latency_changed_only_the_links_that_needed_no_slowing(mergewise, methods, before, after, verdict):
+    side("a", lambda noise: with_ratio(methods[0], before, {"ddp": noise, "wfbp": noise}), 9, 0.001)
+    side("b", lambda noise: with_ratio(methods[1], after, {"ddp": noise, "wfbp": 1.3 * noise}), 4, 0.001)
+    for file in sorted(Path().glob("[ab]/*")):
+        assert mergewise("history add", file, "--label", file.parent.name + file.name).code == 0
+    mergewise("history baseline a8")
+    for command in ("compare a b --json", "history check --json"):
+        done = mergewise(command)
+        assert done.verdicts["wfbp on net, comm_ratio 1, 4 ranks"] == verdict
+        assert done.code == (1 if verdict == "slower" else 3)

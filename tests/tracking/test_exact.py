@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from samples import result
 
 PLAN = "plan --profile p.json --strategy ddp --out"
 
@@ -72,3 +73,55 @@ def test_save_renews_its_own_base_but_replaces_no_other_input(mergewise):
     make(PLAN, "b", cap=1600)
     assert [mergewise(f"compare --exact small {new} --save small").code for new in "abb"] == [3, 1, 0]
     assert [mergewise(f"compare --exact {words}").code for words in ("a b --save a", "small b --save b")] == [2, 2]
+
+
+def modeled(file, method, predicted_ns, profile=None, **keys):
+    document = json.loads(result({"fsdp": 1}, profile="net", predicted_ns=predicted_ns, **keys))
+    Path(file).write_text(
+        json.dumps(document | {"method": method, "simulated": True, "profiles": {"net": profile or {}}})
+    )
+
+
+def verdicts_against_file_and_saved(mergewise):
+    mergewise("compare --exact small a --save small")
+    return [own for base in ("a", "small") for own in mergewise(f"compare --exact {base} b --json").verdicts.values()]
+
+
+def with_waits(latency_ns, ns_per_byte):
+    link = {"factor": 2, "latency_ns": latency_ns, "ns_per_byte": ns_per_byte}
+    return {"strategy": "ddp", "workload": {"name": "net", "requested_comm_ratio": 1, "slowed_link": link}}
+
+
+@pytest.mark.parametrize(
+    ("method", "job", "verdict"),
+    [
+        (11, {}, "not comparable"),
+        (11, {"options": {"reshard_after_forward": "false", "unit": "tensor"}}, "not comparable"),
+        (11, {"options": {"prefetch": "all"}}, "differs"),
+        (11, {"profile": {"param_dtype": "bf16"}}, "differs"),
+        (11, {"profile": {"segments": [{}]}}, "differs"),
+        (11, {"profile": {"tensors": [{"name": "w", "unused": True}]}}, "differs"),
+        (11, {"cluster": "ethernet_10g"}, "differs"),
+        (11, {"strategy": "ddp"}, "differs"),
+        (12, with_waits(4e5, 0), "not comparable"),
+        (12, with_waits(4e5, 1), "differs"),
+    ],
+    ids=str,
+)
+def test_a_method_excuses_only_the_predictions_that_it_changed(mergewise, method, job, verdict):
+    modeled("a", method - 1, 1000, **job)
+    modeled("b", method, 1200, **job)
+    assert verdicts_against_file_and_saved(mergewise) == [verdict] * 2
+
+
+def test_an_edit_after_a_release_is_not_excused_by_it(mergewise):
+    modeled("a", 11, 1000)
+    modeled("b", 11, 1200, profile={"param_dtype": "bf16"})
+    assert verdicts_against_file_and_saved(mergewise) == ["differs"] * 2
+
+
+def test_a_plan_file_with_the_simple_schedule_is_not_comparable(mergewise):
+    plan = {"schema": "mergewise/plan/1", "strategy": "fsdp", "groups": [1], "sharded": True, "iteration_ns": 1000}
+    Path("a").write_text(json.dumps(plan))
+    Path("b").write_text(json.dumps(plan | {"sharding": {"shard_ranks": 2}, "iteration_ns": 900}))
+    assert verdicts_against_file_and_saved(mergewise) == ["not comparable"] * 2

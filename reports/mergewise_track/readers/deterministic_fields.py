@@ -38,6 +38,8 @@ class DeterministicFields(Struct, omit_defaults=True):
     planner: int = 1  # The latest method that changed how this case gets its plan.
     follows_nccl: bool = False  # Horovod follows its rule for NCCL, although the case does not name it.
     model: int = 1  # The latest method that changed the times of a simulated cluster.
+    method: int = 1  # That of its result. A file of --save has it only once, so that a new one changes one line.
+    simple_schedule: bool = False  # A plan file has no method, but shows that its `fsdp` lacks FSDP2's schedule.
     earlier_fields: Fields = {}  # What a file of --save from an earlier build calls this case. It is not saved.
 
 
@@ -51,6 +53,8 @@ class Plan(Struct):
     collective: str = ""
     sends: list[dict[str, Any]] = []
     chunking: dict[str, int] | None = None
+    sharded: bool = False
+    sharding: dict[str, Any] | None = None
     tensors: list[str] = []
     iteration_ns: float | None = None
     compute_ns: float | None = None
@@ -111,7 +115,8 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         for key, profile in result.profiles.items()
     }
     calibrated = {calibration.profile for calibration in result.calibrations}
-    tables = {key for key, profile in result.profiles.items() if msgspec.convert(profile, Profile).has_table()}
+    profiles = msgspec.convert(result.profiles, dict[str, Profile])
+    tables = {key for key, profile in profiles.items() if profile.has_table()}
     found = []
     all_fields = fields_of(result.cases, msgspec.convert(result.config, Config))
     for case, (fields, earlier) in zip(result.cases, all_fields, strict=True):
@@ -120,7 +125,7 @@ def _of_result(result: Result) -> list[DeterministicFields]:
         facts.tensors = names.get(case.profile, [])
         facts.planner = methods.planner_of(case, result.method, case.profile in tables)
         facts.follows_nccl = case.options.get("completion") == "async" and "completion" not in fields
-        facts.model = methods.model_of(case, result)
+        facts.model, facts.method = methods.model_of(case, result, profiles.get(case.profile)), result.method
         sent = case.compression.planned_bytes if case.compression else None
         facts.numbers |= _numbers(
             {"predicted time": case.predicted_ns, "optimal time": case.optimal_ns, "number of compressed bytes": sent}
@@ -141,6 +146,7 @@ def _of_result(result: Result) -> list[DeterministicFields]:
 def _saved(document: dict[str, object]) -> list[DeterministicFields]:
     cases = msgspec.convert(document.get("cases"), list[DeterministicFields])
     for case in cases:
+        case.method = msgspec.convert(document.get("method", 1), int)
         if case.problem and not case.problem_kind:
             case.problem_kind = problems.kind_of(case.problem)
     return cases
@@ -156,7 +162,7 @@ def read_side(side: Path, inputs: list[Path]) -> list[DeterministicFields]:
             # A plan file does not record all of its inputs, so in a directory its path identifies it.
             place = None if file == side else file.relative_to(side)
             facts = _of_plan(nonempty_fields({"strategy": plan.strategy, "file": place}), plan)
-            facts.workload = plan.workload
+            facts.workload, facts.simple_schedule = plan.workload, plan.sharded and not plan.sharding
             return [facts]
         return _saved(document) if mergewise_json.has_schema(document, FACTS) else None
 
@@ -166,6 +172,8 @@ def read_side(side: Path, inputs: list[Path]) -> list[DeterministicFields]:
 def as_file(cases: list[DeterministicFields]) -> str:
     """Formats one case per line, which keeps git diffs readable. Tensor names are omitted: the other side has them."""
     lines = (
-        msgspec.json.encode(msgspec.structs.replace(case, tensors=[], earlier_fields={})).decode() for case in cases
+        msgspec.json.encode(msgspec.structs.replace(case, tensors=[], earlier_fields={}, method=1)).decode()
+        for case in cases
     )
-    return f'{{"schema": "{FACTS}", "cases": [\n' + ",\n".join(lines) + "\n]}\n"
+    method = min(case.method for case in cases)
+    return f'{{"schema": "{FACTS}", "method": {method}, "cases": [\n' + ",\n".join(lines) + "\n]}\n"

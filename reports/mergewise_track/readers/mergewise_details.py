@@ -51,11 +51,14 @@ class Compressor(Struct):
 
 class Tensor(Struct):
     name: str = ""
+    unused: bool = False
 
 
 class Profile(Struct):
     ranks: int | None = None
     tensors: list[Tensor] = []
+    param_dtype: str | None = None
+    segments: list[object] = []
     all_reduce: Cost | None = None
     all_gather: Cost | None = None
     reduce_scatter: Cost | None = None
@@ -67,6 +70,10 @@ class Profile(Struct):
     def is_language_model(self) -> bool:
         """Whether it has the token embedding of BERT, GPT-2 or Llama, which is among the last tensors to be ready."""
         return any(tensor.name in _TOKEN_EMBEDDINGS for tensor in self.tensors[-4:])
+
+    def describes_fsdp2(self) -> bool:
+        """Whether it has anything that only FSDP2's schedule models."""
+        return bool(self.param_dtype or self.segments) or any(tensor.unused for tensor in self.tensors)
 
     def has_table(self) -> bool:
         return any(cost and cost.is_table() for cost in (self.all_reduce, self.all_gather, self.all_to_all))

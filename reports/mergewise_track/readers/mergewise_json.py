@@ -202,6 +202,7 @@ def _details(case: Case, result: Result, config: Config, profile: Profile | None
         planner=planner,
         work=methods.work_of(case, result, config, profile),
         predictor=methods.predictor_of(case, result, config),
+        min_latency=methods.min_latency_of(case, result),
         ratio_batch=ratio_batch,
         sample_ns=0 if workload.time_scale else quotient(passes_ns, ratio_batch),
         unscaled_ns=quotient(passes_ns, workload.time_scale),

@@ -8,6 +8,7 @@ from enum import IntEnum
 
 from mergewise_report.result_types import Case, Result
 
+from mergewise_track.details import MinLatency
 from mergewise_track.readers.config import Config
 from mergewise_track.readers.mergewise_details import Profile
 
@@ -25,9 +26,23 @@ class Method(IntEnum):
     QUEUEING = 8
     OWN_PRIORITIES = 9
     OWN_OPERANDS = 10
+    FSDP2_SCHEDULE = 11
+    LATENCY_OF_EVERY_RATIO = 12
 
 
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
+# A case of `fsdp` records these only if they differ from their defaults.
+_FSDP2_OPTIONS = (
+    "reshard_after_backward",
+    "sync",
+    "shard_ranks",
+    "param_dtype",
+    "reduce_dtype",
+    "checkpointing",
+    "unit_bytes",
+    "prefetch",
+    "reduce_scatter_buffers",
+)
 # From this rate on, OWN_PRIORITIES left a single GPU's emulated link as it was.
 _FAST_NETWORK_GBPS = 100
 
@@ -101,8 +116,23 @@ def work_of(case: Case, result: Result, config: Config, profile: Profile | None)
     return _latest(result.method, changes)
 
 
+def min_latency_of(case: Case, result: Result) -> MinLatency:
+    """Before LATENCY_OF_EVERY_RATIO, `min_latency` applied only to a link that needed slowing.
+
+    It is no part of work_of(), because whether a link needs slowing can change from one night to the next.
+    """
+    if result.method < Method.LATENCY_OF_EVERY_RATIO or not case.workload.requested_comm_ratio:
+        return ""
+    if not (waits := case.workload.slowed_link) or not waits.latency_ns:
+        return "unused"
+    return "with_rate" if waits.ns_per_byte else "alone"
+
+
 def work_of_steps(method: int, has_real_gemms: bool) -> int:
-    """The same for `mergewise_steps`, which did not exist before OWN_PRIORITIES."""
+    """Like work_of(), for `mergewise_steps`, which did not exist before OWN_PRIORITIES.
+
+    LATENCY_OF_EVERY_RATIO changed only the jobs that it fits anew, whose rows are never compared.
+    """
     return _latest(method, {Method.OWN_OPERANDS: has_real_gemms})
 
 
@@ -122,7 +152,14 @@ def predictor_of(case: Case, result: Result, config: Config) -> int:
     return _latest(result.method, {Method.OWN_PRIORITIES: has_queueing and not is_default_ddp})
 
 
-def model_of(case: Case, result: Result) -> int:
+def _had_simple_schedule(case: Case, profile: Profile | None) -> bool:
+    """Whether nothing in the job said that it is FSDP2. A cluster gives its profile a `param_dtype`."""
+    has_default_options = case.options.keys().isdisjoint(_FSDP2_OPTIONS)
+    describes_fsdp2 = case.cluster or (profile and profile.describes_fsdp2())
+    return case.strategy == "fsdp" and has_default_options and not describes_fsdp2
+
+
+def model_of(case: Case, result: Result, profile: Profile | None) -> int:
     """The aspect is how the case's times are modeled."""
     gathers_16_bits = case.strategy == "megatron" and case.gathered_dtype in ("bf16", "fp16")
     is_bert_on_v100 = case.accelerator == "v100" and case.workload.name.startswith("bert")
@@ -134,5 +171,7 @@ def model_of(case: Case, result: Result) -> int:
         Method.QUEUEING: result.simulated and (is_bert_on_v100 or "costs_scaled" in case.flags),
         # Since then, 16-bit gathers slow compute by their own bytes, and a ranking keeps the safer of two plans.
         Method.OWN_PRIORITIES: result.simulated and case.cluster and (gathers_16_bits or result.verdict.clusters),
+        Method.FSDP2_SCHEDULE: _had_simple_schedule(case, profile),
+        Method.LATENCY_OF_EVERY_RATIO: min_latency_of(case, result) == "alone",
     }
     return _latest(result.method, changes)
