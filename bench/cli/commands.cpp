@@ -120,26 +120,24 @@ bool needs_reserved_output(const CLI::App& command) {
                                          format->as<std::string>() != "yaml");
 }
 
-// A comma separates the values of these flags, but nobody means 1 and 24 by "1,024". "8,016" stays
-// a list, because 8016 is not round.
-std::vector<std::string> without_thousands_separators(std::vector<std::string> words) {
+// A comma separates the values of these flags, but nobody means 1 and 24 by "1,024".
+void reject_thousands_separators(const std::vector<std::string>& words) {
+  const std::set<std::string> lists{"--ranks",         "--nodes",        "--batch",
+                                    "--bucket-cap-mb", "--network-gbps", "--network-latency-us"};
   for (std::size_t i = 1; i < words.size(); ++i) {
-    std::string& word = words[i];
+    const std::string& word = words[i];
     const std::string flag = word.starts_with("--") ? word.substr(0, word.find('=')) : words[i - 1];
-    if (flag != "--ranks" && flag != "--nodes" && flag != "--batch" && flag != "--network-gbps" &&
-        flag != "--network-latency-us")
-      continue;
-    for (auto at = word.find(",0", 1); at != std::string::npos; at = word.find(",0", at + 1)) {
-      constexpr const char* kDigits = "0123456789";
-      if (std::min(word.find_first_not_of(kDigits, at + 1), word.size()) != at + 4) continue;
-      std::string joined = word;
-      joined.erase(at, 1);
-      const auto whole =
-          std::strtoull(&joined[word.find_last_not_of(kDigits, at - 1) + 1], nullptr, 10);
-      if (whole % 256 == 0 || whole % 1000 == 0) word = joined;
+    if (!lists.contains(flag)) continue;
+    const std::string typed = word.substr(word.find('=') + 1);
+    std::string meant = typed;
+    for (auto at = meant.find(",0"); at != std::string::npos; at = meant.find(",0", at + 1)) {
+      if (meant[at + 2] >= '0' && meant[at + 2] <= '9') meant.erase(at, 1);
     }
+    if (meant == typed) continue;
+    throw InputError(
+        fmt::format("{}: '{}' is a list, expected no item with a leading zero: write {}", flag,
+                    excerpt(typed), excerpt(meant)));
   }
-  return words;
 }
 
 bool names_a_config(const std::string& word) {
@@ -207,8 +205,9 @@ void parse_words(CLI::App& app, const std::vector<std::string>& words, Action& a
   if (const std::string unknown = unknown_command(app, words); !unknown.empty()) {
     throw InputError(unknown);
   }
+  reject_thousands_separators(words);
   try {
-    const std::vector<std::string> plain = with_nvtx_level(without_thousands_separators(words));
+    const std::vector<std::string> plain = with_nvtx_level(words);
     app.parse(std::vector(plain.rbegin(), plain.rend()));
     if (needs_reserved_output(chosen_command(app))) reserve_standard_output();
   } catch (const CLI::CallForHelp&) {

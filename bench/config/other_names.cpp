@@ -47,6 +47,7 @@ constexpr OtherName kOtherNames[] = {
     {.typed = "timeout",
      .key = "deadline",
      .advice = "`budget` limits the run's time, and `deadline` the wait for a rank"},
+    {.typed = "deadline", .flag = "timeout"},
     {.typed = "max_noise",
      .flag = "samples",
      .advice = "a config sets the noise at which a case stops, as in `iterations: {target: 0.01}`"},

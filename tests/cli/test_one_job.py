@@ -287,7 +287,13 @@ def test_rates_take_their_usual_spellings(ask, rate):
 
 def test_a_thousands_separator_is_not_silently_a_list(ask, program):
     job = "--model resnet18 --cluster h100_nvlink --strategy ddp --ranks"
-    assert [case["ranks"] for case in ask(job, "512,1,024")["cases"]] == [512, 1024]
+    for typed, meant in ("512,1,024", "512,1024"), ("1,000", "1000"), ("8,016", "8016"):
+        done = program.run("simulate", *job.split(), typed)
+        assert done.returncode == 2 and f"write {meant}" in " ".join(done.stderr.split()), done.stderr
+    for command, flag in ("run", "--bucket-cap-mb=1,024"), ("plan", "--batch=1,024"):
+        done = program.run(command, "--model", "resnet18", flag)
+        assert done.returncode == 2 and "write 1024" in " ".join(done.stderr.split()), done.stderr
+    assert len(ask(job, "16", "--network-gbps", "10,0.5")["cases"]) == 2
     assert "write 8192" in program.run("simulate", *job.split(), "8,192").stderr
 
 

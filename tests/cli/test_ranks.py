@@ -215,12 +215,13 @@ def test_local_ranks_do_not_outlive_a_killed_parent(program, long_config, tmp_pa
     wait_until(lambda: all(gone(pid) for pid in ranks), what="the end of the ranks")
 
 
-@pytest.mark.parametrize("flag", ["--timeout", "--deadline"])
 @pytest.mark.parametrize("command", ["run", "check", "calibrate", "recommend"])
-def test_the_timeout_has_two_spellings_and_the_help_shows_one(program, make_config, tmp_path, command, flag):
+def test_the_timeout_ends_the_wait_and_is_the_hint_for_deadline(program, make_config, tmp_path, command):
     arguments = {"run": (make_config(ranks=[2]), "--out", tmp_path / "out"), "check": (),
                  "calibrate": ("--out", tmp_path / "profile.json"),
                  "recommend": ("--model", "resnet50", "--accelerator", "v100", "--out", tmp_path / "out")}[command]
-    done = program.run(command, *arguments, "--rendezvous", f"file:{tmp_path}", flag, "0.25s", RANK="1", WORLD_SIZE="2")
+    arguments += ("--rendezvous", f"file:{tmp_path}")
+    done = program.run(command, *arguments, "--timeout", "0.25s", RANK="1", WORLD_SIZE="2")
     assert done.returncode == 3 and "found no rank 0" in done.stderr and "within 250" in done.stderr, done.stderr
-    assert (flag in program.run(command, "--help").stdout) == (flag == "--timeout")
+    done = program.run(command, *arguments, "--deadline", "0.25s")
+    assert done.returncode == 2 and "'--timeout'?" in done.stderr, done.stderr

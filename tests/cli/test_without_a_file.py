@@ -35,7 +35,7 @@ def test_simulate_gives_the_cases_of_the_same_config(program):
             }
         )
     )
-    given = flags(cluster="aws_p4d,ethernet_10g", ranks="8,016", batch="16", strategy="ddp,optimal", accelerator="h100")
+    given = flags(cluster="aws_p4d,ethernet_10g", ranks="08,16", batch="16", strategy="ddp,optimal", accelerator="h100")
     cases = program.json("simulate", *given, "--grad-dtype", "bf16", "--json")["cases"]
     assert len(cases) == 8 and cases == program.json("simulate", "same.yaml", "--json")["cases"]
 

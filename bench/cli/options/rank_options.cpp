@@ -59,8 +59,6 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
                        ->allow_extra_args(false)
                  : command.add_option("--ranks", arguments.ranks, ranks_help);
   ranks->check(CLI::Range(1, max_ranks));
-  // --deadline is an alias that the help hides. It is added first, so that --timeout overrides it.
-  command.add_option("--deadline", arguments.timeout)->group("");
   command.add_option(
       "--timeout", arguments.timeout,
       "Time after which an unresponsive rank counts as failed (default: the config's "
