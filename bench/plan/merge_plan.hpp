@@ -129,7 +129,7 @@ enum class PlanKind {
   kGatheredWeights,  ///< Ranks update their shards, and gather them during the next forward pass.
   kDeferredGathers,  ///< The plan is one of plan_with_deferred_gathers().
   kZero,             ///< The plan is one of plan_with_zero_waits().
-  kSharded,          ///< The plan is `sharded`, but has no Sharding.
+  kSharded,          ///< A stored plan that is `sharded` without a Sharding. predict() rejects it.
   kFsdp2,            ///< The plan has a Sharding.
 };
 
@@ -146,7 +146,7 @@ struct MergePlan {
   /// sends all buckets: first as reduce-scatters, and then as all-gathers. Such plans can only be
   /// simulated, unless their Sharding never_stalls().
   bool sharded = false;
-  /// If a sharded plan has this, it follows FSDP2's schedule with these settings.
+  /// The settings of FSDP2, whose schedule a sharded plan follows.
   std::optional<Sharding> sharding{};
   /// The type that the all-gathers of a plan without a Sharding carry, if it is not the gradients'.
   std::optional<DType> gather_dtype{};

@@ -10,10 +10,8 @@ namespace mergewise {
 namespace {
 
 std::int64_t calls_in_a_step(const TimeModel& model, PlanKind kind, const Group& bucket) {
-  const std::int64_t micro_batches = model.micro_batches();
-  if (kind == PlanKind::kSharded) return micro_batches * (bucket.again_in_backward ? 2 : 1);
   const bool is_zero_bucket = kind == PlanKind::kZero && !is_before_forward(bucket);
-  return is_zero_bucket ? micro_batches : 1;
+  return is_zero_bucket ? model.micro_batches() : 1;
 }
 
 // The whole chunks are one message, and the rest is another.

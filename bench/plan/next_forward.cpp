@@ -33,7 +33,7 @@ class NextForward {
         plan_(plan),
         sink_(sink),
         norm_(norm_index(plan)),
-        backward_start_(plan.sharded ? 0 : model.accumulating()),
+        backward_start_(model.accumulating()),
         compute_end_(backward_start_),
         ready_(plan.groups.size(), backward_start_),
         arrived_(plan.groups.size()),
@@ -42,7 +42,6 @@ class NextForward {
   }
 
   Nanoseconds run() {
-    if (plan_.sharded) return run_sharded();
     if (model_.bucket_queueing() > 0 || model_.has_idle_costs())
       layers_.emplace(model_, plan_, awaited());
     backward();
@@ -114,46 +113,6 @@ class NextForward {
     }
   }
 
-  /// With sharded parameters, every micro-batch has to communicate.
-  Nanoseconds run_sharded() {
-    for (int left = model_.micro_batches(); left > 0; --left) {
-      updates_ = left == 1;
-      contention_ = {};
-      std::fill(forward_begin_.begin(), forward_begin_.end(), std::nullopt);
-      backward_sharded();
-      forward();
-    }
-    return compute_end_;
-  }
-
-  /// Follows FSDP's hooks: a bucket waits for its parameters, issues the next bucket's all-gather,
-  /// computes, and issues its reduce-scatter. The collectives run in the order of issue.
-  void backward_sharded() {
-    const std::size_t count = plan_.groups.size() / 2;
-    const auto gather_for = [&](std::size_t index) {
-      const std::size_t gather = 2 * count - 1 - index;
-      if (index == count || !plan_.groups[gather].again_in_backward) return compute_end_;
-      return transfer(gather, compute_end_);
-    };
-    Nanoseconds gathered = gather_for(0);
-    for (std::size_t index = 0; index < count; ++index) {
-      const Group& group = plan_.groups[index];
-      compute_end_ = std::max(compute_end_, gathered);
-      gathered = gather_for(index + 1);
-      const Nanoseconds before = group.begin == 0 ? 0 : model_.ready(group.begin - 1);
-      compute(Activity::kBackward, index, model_.ready(group.end - 1) - before);
-      compute(Activity::kPack, index, model_.before_send(group.begin, group.end));
-      transfer(index, compute_end_);
-    }
-    to_send_ = count;
-  }
-
-  void compute(Activity activity, std::size_t index, Nanoseconds duration) {
-    const Nanoseconds begin = compute_end_;
-    compute_end_ = contention_.run(begin, duration);
-    sink_(activity, index, begin, compute_end_, duration);
-  }
-
   /// Returns the last collective of each bucket, in forward order.
   [[nodiscard]] std::vector<std::size_t> awaited() const {
     std::vector<std::size_t> needed = phase_of(plan_.groups.size() - 1);
@@ -202,8 +161,10 @@ class NextForward {
   void receive(std::size_t index) {
     wait_for(index);
     const Group& group = plan_.groups[index];
-    compute(Activity::kUnpack, index, updates_ ? model_.after_send(group.begin, group.end) : 0);
-    forward_begin_[index] = compute_end_;
+    const Nanoseconds begin = compute_end_;
+    const Nanoseconds unpack = model_.after_send(group.begin, group.end);
+    forward_begin_[index] = compute_end_ = contention_.run(begin, unpack);
+    sink_(Activity::kUnpack, index, begin, compute_end_, unpack);
   }
 
   // Slows compute down from `start` until the communication stream is free.
@@ -219,22 +180,17 @@ class NextForward {
                         : model_.sharded_slowdown(model_.slowdown(), bytes, duration));
   }
 
+  /// Sends the bucket as soon as it may go and the communication stream is free.
   void send(std::size_t index) {
-    arrived_[index] = transfer(index, std::max(ready_[index], released(index)));
-  }
-
-  /// Sends the bucket as soon as the communication stream is free, and returns its arrival time.
-  Nanoseconds transfer(std::size_t index, Nanoseconds earliest) {
-    const Nanoseconds start = std::max(sent_, earliest);
+    const Nanoseconds start = std::max({sent_, ready_[index], released(index)});
     Nanoseconds duration = transfer_time(index);
     if (layers_) {
       const Nanoseconds work_left = layers_->work_left(start, std::span(arrived_).first(index));
       duration = time_beside(model_, duration, sharing_time(index), work_left);
     }
-    sent_ = start + duration;
+    arrived_[index] = sent_ = start + duration;
     occupy(index, start);
     sink_(Activity::kTransfer, index, start, sent_, duration);
-    return sent_;
   }
 
   [[nodiscard]] Nanoseconds released(std::size_t index) const {
@@ -272,7 +228,6 @@ class NextForward {
   const std::optional<std::size_t> norm_;
   Contention contention_;
   std::optional<RunningLayers> layers_;  // only if they change a collective's time
-  bool updates_ = true;  // this forward pass follows the iteration's last backward pass
   Nanoseconds backward_start_;
   Nanoseconds compute_end_;  // end of the compute stream so far
   Nanoseconds sent_ = 0;     // end of the communication stream so far
@@ -310,6 +265,11 @@ Nanoseconds uncompressed_time(const TimeModel& model, const MergePlan& plan, con
 }
 
 Nanoseconds walk_next_forward(const TimeModel& model, const MergePlan& plan, const SpanSink& sink) {
+  if (plan.sharded) {
+    throw UnsupportedError(fmt::format(
+        "the '{}' plan is sharded, but lacks FSDP2's settings: make it again with strategy 'fsdp'",
+        plan.strategy));
+  }
   return NextForward(model, plan, sink).run();
 }
 

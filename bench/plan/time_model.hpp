@@ -111,10 +111,6 @@ class TimeModel {
   /// These two functions return the profile's members of the same names.
   [[nodiscard]] DType grad_dtype() const { return grad_dtype_; }
   [[nodiscard]] std::optional<DType> param_dtype() const { return param_dtype_; }
-  /// Returns whether all bytes of the bucket are in tensors that are known to be one-dimensional.
-  [[nodiscard]] bool only_vectors(std::size_t begin, std::size_t end) const {
-    return vectors_[end] - vectors_[begin] == bytes(begin, end);
-  }
   /// Returns a coarser model in which each run of tensors is one tensor. Its buckets cost the same
   /// as the corresponding buckets of this model. Throws std::logic_error unless `ends`, the end
   /// indices of the runs, strictly increase and finish at tensor_count().

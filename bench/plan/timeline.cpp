@@ -199,7 +199,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
     spans.push_back(
         {transfer ? Lane::kCommunication : Lane::kCompute, activity, group, begin, end});
   };
-  if (kind != PlanKind::kSharded) record_accumulating(model, next_forward, record);
+  record_accumulating(model, next_forward, record);
   if (next_forward) {
     timeline.iteration_ns = walk_next_forward(model, plan, record);
   } else {

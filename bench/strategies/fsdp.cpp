@@ -45,9 +45,10 @@ OptionSpec word_option(const char* name, const char* summary,
           .choices = choices};
 }
 
-// These are the options that only FSDP2's schedule has.
-std::vector<OptionSpec> fsdp2_options() {
+std::vector<OptionSpec> fsdp_options() {
   return {
+      word_option(kReshard, "true: a block's parameters are gathered again for its backward pass",
+                  {"true", "false"}),
       word_option(kReshardAfterBackward,
                   "false: parameters stay gathered until the next micro-batch", {"true", "false"}),
       word_option(kGradientSync,
@@ -91,10 +92,6 @@ std::vector<OptionSpec> fsdp2_options() {
        .choices = {"all"}}};
 }
 
-bool has_default(const Options& complete, const OptionSpec& spec) {
-  return complete.values().at(spec.name) == spec.default_value;
-}
-
 Sharding sharding_of(const TimeModel& model, const Options& complete, int ranks) {
   Sharding sharding;
   sharding.param_dtype = detail::chosen_dtype(complete, detail::kParamDtype,
@@ -123,30 +120,6 @@ Sharding sharding_of(const TimeModel& model, const Options& complete, int ranks)
   return sharding;
 }
 
-MergePlan plan_of_units(const TimeModel& model, const std::vector<std::size_t>& ends,
-                        int shard_ranks) {
-  std::vector<Bytes> padding;
-  for (std::size_t i = 0; i < ends.size(); ++i) {
-    padding.push_back(model.shard_padding(i == 0 ? 0 : ends[i - 1], ends[i], shard_ranks));
-  }
-  MergePlan plan = reduce_scatter_all_gather_plan("fsdp", ends, padding);
-  plan.sharded = true;
-  return plan;
-}
-
-// The embedding and the head are units of their own, as in TorchTitan.
-MergePlan plan_without_root(const TimeModel& model, int ranks, bool reshards) {
-  MergePlan plan = plan_of_units(model, model.block_ends(), ranks);
-  // The head's parameters are kept, since the backward pass begins with them. A head without a
-  // matrix of its own uses the embedding's, which is then kept too.
-  const std::vector<std::size_t>& ends = model.block_ends();
-  const bool tied = model.only_vectors(0, ends.front());
-  for (std::size_t i = ends.size() + (tied ? 1 : 0); i + 1 < plan.groups.size(); ++i) {
-    plan.groups[i].again_in_backward = reshards;
-  }
-  return plan;
-}
-
 // With joined layers, the root has the first unit in forward order. FSDP reduces that one last
 // anyway, and a weight that the embedding shares with the head must be in the root.
 SizedPlan plan_of_job(const TimeModel& model, const Sharding& sharding) {
@@ -154,7 +127,11 @@ SizedPlan plan_of_job(const TimeModel& model, const Sharding& sharding) {
   const bool joins = sharding.unit_bytes > 0;
   const auto [ends, next_size] =
       joins ? join_layers(model, sharding.unit_bytes) : JoinedLayers{model.block_ends()};
-  MergePlan plan = plan_of_units(model, ends, sharding.shard_ranks);
+  std::vector<Bytes> padding;
+  for (std::size_t i = 0; i < ends.size(); ++i)
+    padding.push_back(model.shard_padding(i == 0 ? 0 : ends[i - 1], ends[i], sharding.shard_ranks));
+  MergePlan plan = reduce_scatter_all_gather_plan("fsdp", ends, padding);
+  plan.sharded = true;
   plan.sharding = sharding;
   for (std::size_t unit = 0; unit < ends.size(); ++unit) {
     Group& gather = plan.groups[plan.groups.size() - 1 - unit];
@@ -183,19 +160,14 @@ MergePlan fsdp_plan(const TimeModel& model, const Sharding& sharding) {
   return plan_of_job(model, sharding).plan;
 }
 
-std::vector<OptionSpec> Fsdp::do_options() const {
-  std::vector<OptionSpec> specs = fsdp2_options();
-  specs.insert(
-      specs.begin(),
-      word_option(kReshard, "true: a block's parameters are gathered again for its backward pass",
-                  {"true", "false"}));
-  return specs;
-}
+std::vector<OptionSpec> Fsdp::do_options() const { return fsdp_options(); }
 
+// Histories name a case by these options, and have `reshard_after_forward` in every name.
 Options Fsdp::do_recorded(const Options& given) const {
   Options shown = resolve(options(), given);
-  for (const OptionSpec& spec : fsdp2_options()) {
-    if (has_default(shown, spec)) shown.erase(spec.name);
+  for (const OptionSpec& spec : fsdp_options()) {
+    const bool has_default = shown.values().at(spec.name) == spec.default_value;
+    if (has_default && spec.name != kReshard) shown.erase(spec.name);
   }
   return shown;
 }
@@ -219,15 +191,7 @@ std::string Fsdp::do_replay_obstacle(const Options& given, const TimeModel* mode
 }
 
 MergePlan Fsdp::do_plan(const Task& task) const {
-  const TimeModel& model = task.model;
-  const int ranks = model.require_ranks("strategy 'fsdp'");
-  const auto is_default = [&](const OptionSpec& spec) { return has_default(task.options, spec); };
-  // The results of a profile that says nothing about FSDP2 must stay comparable with stored ones.
-  MergePlan plan = !model.param_dtype() && model.segments().empty() &&
-                           !model.has_unused_tensors() &&
-                           std::ranges::all_of(fsdp2_options(), is_default)
-                       ? plan_without_root(model, ranks, task.options.is_word(kReshard, "true"))
-                       : plan_with_size(model, task.options, kUnitBytes, plan_of_options, nullptr);
+  MergePlan plan = plan_with_size(task.model, task.options, kUnitBytes, plan_of_options, nullptr);
   if (task.decisions != nullptr)
     explain_units(plan.ends(), task.options.is_word(kUnitBytes, "blocks") ? "block" : "unit",
                   *task.decisions);

@@ -18,11 +18,6 @@ namespace mergewise {
 /// Returns the plan of this job. Throws UnsupportedError if the model lacks one of its costs.
 [[nodiscard]] MergePlan fsdp_plan(const TimeModel& model, const Sharding& sharding);
 
-/// Names one of the two schedules that a profile can get. Only FSDP2's plans have a Sharding.
-[[nodiscard]] inline const char* fsdp_schedule_name(bool has_sharding) {
-  return has_sharding ? "FSDP2's schedule" : "simple schedule";
-}
-
 /// Follows Zhao et al., VLDB 2023 (arXiv 2304.11277). Only replicas can compress. A replay has no
 /// parameters to gather in its backward pass, so it follows only a Sharding that never_stalls().
 /// Planning takes linear time for each size that is tried.

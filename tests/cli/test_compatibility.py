@@ -82,6 +82,30 @@ def test_a_simulation_keeps_its_advice_its_plans_and_its_times(program: Any, tmp
         assert plan["iteration_ns"] == pytest.approx(case["predicted_ns"], rel=1e-12)
 
 
+def test_a_sharded_plan_without_the_settings_of_fsdp2_keeps_its_times(program: Any, tmp_path: Path) -> None:
+    file = Path(shutil.copy(RESULTS / "06a7b063/fsdp.json", tmp_path))
+    then = json.loads(file.read_text())
+    assert then["cases"][1]["plan"]["sharded"] and "sharding" not in then["cases"][1]["plan"]
+
+    def row_of_fsdp(*command: object) -> str:
+        done = program.run(*command)
+        assert done.returncode == 0, done.stderr
+        return next(" ".join(line.split()) for line in done.stdout.splitlines() if line.startswith("fsdp "))
+
+    assert row_of_fsdp("report", file, "--format", "table").startswith("fsdp 4 179.00 94.00 46 % -3.2 %")
+    assert row_of_fsdp("diagnose", file, "--no-report") == "fsdp 179.00 94.00 94.00 9.00 28.00 18.00 39.00"
+    assert "simple schedule" in " ".join(program.run("report", file, "--format", "table").stdout.split())
+    assert "179" in page_of(file)
+    assert program.run("compare", "--exact", file, shutil.copy(file, tmp_path / "copy.json")).returncode == 0
+
+    (tmp_path / "profile.json").write_text(json.dumps(then["profiles"][then["cases"][1]["profile"]]))
+    (tmp_path / "fsdp.yaml").write_text(json.dumps(then["config"] | {"workloads": [{"profile": "profile.json"}]}))
+    now = program.json("simulate", tmp_path / "fsdp.yaml", "-o", tmp_path / "now", "--json")
+    assert [case["predicted_ns"] for case in now["cases"]] == [185e6, 175e6]
+    done = program.run("compare", "--exact", file, tmp_path / "now")
+    assert done.returncode == 1 and "fsdp" in done.stdout, done.stdout + done.stderr
+
+
 def test_its_launches_are_pooled_by_the_page_and_by_rank(program: Any, tmp_path: Path) -> None:
     """That release stored no verdict, and its launches.json names no files."""
     file = shutil.copytree(RESULTS / "ea9cab31", tmp_path / "stored") / "launches.json"

@@ -145,7 +145,7 @@ def test_sharded_parameters_are_explained_without_advice(program: Any, tmp_path:
     """This is the worked example of tests/unit/strategies/fsdp_test.cpp, in ns."""
     given = json.loads((ROOT / "tests/golden/planner/edge_fsdp.json").read_text())
     (found,) = diagnoses(program, tmp_path, given, "fsdp")
-    assert causes(found, 1) == {"other_collectives": 28, "earlier_buckets": 9, "last_transfer": 18, "next_forward": 39}
+    assert causes(found, 1) == {"other_collectives": 47, "earlier_buckets": 9, "last_transfer": 34}
     assert remedy(found) == ("none", None, 0)
 
 

@@ -366,11 +366,12 @@ def test_the_fewest_gpus_are_whole_nodes_only_if_the_user_named_their_size(simul
     assert "with 6 GPUs" in advice("--gpus-per-node", 3)["action"]
 
 
-def test_a_profile_names_its_schedule_of_fsdp(simulate, tmp_path):
+def test_a_profile_without_a_type_of_its_parameters_follows_fsdp2(simulate, tmp_path):
     (profile,) = simulate(clusters=["h100_nvlink"], ranks=[8], workloads=[{**LLAMA, "sequence_length": 131072}])[
         "profiles"
     ].values()
     del profile["param_dtype"]
     (tmp_path / "p.json").write_text(json.dumps(profile))
-    for options, name in ({}, "simple schedule"), ({"shard_ranks": 8}, "FSDP2's schedule"):
-        assert name in simulate(workloads=[{"profile": "p.json"}], strategies=[{"fsdp": options}])["text"]
+    strategies = ["fsdp", {"fsdp": {"reduce_dtype": "fp32"}}]
+    plain, written_out = simulate(workloads=[{"profile": "p.json"}], strategies=strategies)["cases"]
+    assert plain["plan"] == written_out["plan"] and plain["predicted_ns"] == written_out["predicted_ns"]

@@ -14,7 +14,6 @@
 #include "bench/plan/fsdp_schedule.hpp"
 #include "bench/plan/messages.hpp"
 #include "bench/result/case_labels.hpp"
-#include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/registry.hpp"
 
 #include <fmt/format.h>
@@ -141,8 +140,6 @@ void print_plan(const PlanArguments& arguments, const Options& given, const Plan
              ? ""
              : bound_line(planned.bound_ns, profile.compressor)) +
         plan_summary(planned, profile);
-    if (planned.plan.sharded)
-      text += fmt::format("({})\n", fsdp_schedule_name(planned.plan.sharding.has_value()));
     if (planned.plan.sharded && model.has_frozen_weights())
       text += "The all-gathers also send the frozen weights.\n";
     if (arguments.explain) text += "\n" + explanation_text(planned, decisions, profile);

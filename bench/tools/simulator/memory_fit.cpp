@@ -24,14 +24,7 @@ std::optional<Activations> kept_activations(const SimulatedWorkload& workload, b
 PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
                    const SimulatedWorkload& workload) {
   const Profile& profile = workload.profile;
-  if (plan.sharded) {
-    const Sharding sharding = plan.sharding.value_or(Sharding{
-        .param_dtype = profile.grad_dtype,
-        .reduce_dtype = profile.grad_dtype,
-        .shard_ranks = record.ranks,
-        .reshard_after_forward = !record.options.is_word("reshard_after_forward", "false")});
-    return fsdp_memory(workload, sharding);
-  }
+  if (plan.sharding) return fsdp_memory(workload, *plan.sharding);
   if (plan.sharded_update)
     return zero_memory(profile, kept_activations(workload, false), record.ranks, plan.zero_waits);
   return ddp_memory(workload);

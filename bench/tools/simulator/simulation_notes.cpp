@@ -5,7 +5,6 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
-#include "bench/strategies/fsdp.hpp"
 #include "bench/tools/simulator/memory_fit.hpp"
 
 #include <fmt/format.h>
@@ -84,9 +83,8 @@ std::string case_remarks(const CaseRecord& record, const CaseRow& row) {
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
   if (!record.not_used.empty()) remarks.push_back(record.not_used);
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
-  // A compact result has dropped its plans, but not their traffic.
-  if (record.strategy == "fsdp" && record.cluster.empty() && record.predicted_ns)
-    remarks.emplace_back(fsdp_schedule_name(record.plan.sharding || !record.traffic.empty()));
+  // Such a plan comes from a stored result, and its time is not that of FSDP2.
+  if (record.plan.kind() == PlanKind::kSharded) remarks.emplace_back("simple schedule");
   return join(remarks);
 }
 

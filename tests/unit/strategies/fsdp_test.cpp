@@ -45,40 +45,54 @@ std::vector<std::size_t> blocks_of_names(const std::vector<std::string>& names) 
 }
 
 // Groups 0 to 3 are the reduce-scatters (rs) of the head H, blocks 1 and 0, and the embedding E.
-// Groups 4 to 7 are their all-gathers (ag) in forward order. Each collective takes 14 for a block,
-// and 18 for H or E, which are padded:
-//   compute        backward H 0-10, 1 14-34, 0 46-66, E 78-83
-//                  forward E 128-133, 0 142-152, 1 156-166, H 174-179
-//   communication  ag 1 0-14, rs H 14-32, ag 0 32-46, rs 1 46-60, ag E 60-78, rs 0 78-92,
-//                  rs E 92-110, ag E 110-128, ag 0 128-142, ag 1 142-156, ag H 156-174
+// Groups 4 to 7 are their all-gathers (ag) in forward order. H and E form the root R, which has E's
+// groups. Each collective takes 14 for a block, and 34 for the root, which is padded:
+//   compute        forward E 34-39, 0 48-58, 1 62-72, H 72-77
+//                  backward H 77-87, 1 87-107, 0 107-127, E 127-132
+//   communication  ag R 0-34, ag 0 34-48, ag 1 48-62, ag 1 62-76, ag 0 87-101,
+//                  rs 1 107-121, rs 0 127-141, rs R 141-175
 TEST(Fsdp, HasTheTimelineThatWasWorkedOutByHand) {
   const Timeline timeline = fsdp_timeline(fsdp_example());
-  const std::vector<FsdpSpan> transfers{{6, 0, 14},    {0, 14, 32},   {5, 32, 46},  {1, 46, 60},
-                                        {4, 60, 78},   {2, 78, 92},   {3, 92, 110}, {4, 110, 128},
-                                        {5, 128, 142}, {6, 142, 156}, {7, 156, 174}};
-  const std::vector<FsdpSpan> backward{{0, 0, 10}, {1, 14, 34}, {2, 46, 66}, {3, 78, 83}};
-  const std::vector<FsdpSpan> forward{{4, 128, 133}, {5, 142, 152}, {6, 156, 166}, {7, 174, 179}};
+  const std::vector<FsdpSpan> transfers{{4, 0, 34},   {5, 34, 48},   {6, 48, 62},   {6, 62, 76},
+                                        {5, 87, 101}, {1, 107, 121}, {2, 127, 141}, {3, 141, 175}};
+  const std::vector<FsdpSpan> forward{{4, 34, 39}, {5, 48, 58}, {6, 62, 72}, {7, 72, 77}};
+  const std::vector<FsdpSpan> backward{{0, 77, 87}, {1, 87, 107}, {2, 107, 127}, {3, 127, 132}};
   EXPECT_EQ(fsdp_spans(timeline, Activity::kTransfer), transfers);
-  EXPECT_EQ(fsdp_spans(timeline, Activity::kBackward), backward);
   EXPECT_EQ(fsdp_spans(timeline, Activity::kForward), forward);
-  EXPECT_EQ(timeline.iteration_ns, 179);
+  EXPECT_EQ(fsdp_spans(timeline, Activity::kBackward), backward);
+  EXPECT_EQ(timeline.iteration_ns, 175);
   EXPECT_EQ(timeline.compute_ns, 85);
-  EXPECT_EQ(timeline.exposed_ns, 94);
+  EXPECT_EQ(timeline.exposed_ns, 90);
 }
 
-// The reduce-scatters end at 28, 44, 64 and 82, and the all-gathers take 64 more.
+// The two all-gathers that are saved were hidden.
 TEST(Fsdp, GathersOnceWithoutResharding) {
   const Options kept({{"reshard_after_forward", std::string("false")}});
-  EXPECT_EQ(fsdp_timeline(fsdp_example(), kept).iteration_ns, 151);
+  const Timeline timeline = fsdp_timeline(fsdp_example(), kept);
+  EXPECT_EQ(timeline.comm_busy_ns, 152 - 2 * 14);
+  EXPECT_EQ(timeline.iteration_ns, 175);
 }
 
-// The embedding's reduce-scatter ends at 98 instead of 110: block 0's starts when it is ready,
-// at 66.
-TEST(Fsdp, KeepsAnEmbeddingThatTheHeadUses) {
+// A head that uses the embedding's matrix has only a bias. The root's collectives then take 22.
+TEST(Fsdp, SendsATiedEmbeddingOnceWithTheRoot) {
   Profile tied = fsdp_example();
-  tied.tensors[0].shape = {16};
-  tied.tensors[0].bytes = 64;
-  EXPECT_EQ(fsdp_timeline(tied).iteration_ns, 167);
+  tied.tensors[0].shape = {4};
+  tied.tensors[0].bytes = 16;
+  EXPECT_EQ(fsdp_timeline(tied).iteration_ns, 175 - 2 * (34 - 22));
+}
+
+TEST(Fsdp, PlansTheSameWithADefaultWrittenOut) {
+  const TimeModel model(fsdp_example());
+  const Options written_out({{"reduce_dtype", std::string("fp32")}});
+  EXPECT_EQ(Fsdp().plan(model, written_out), Fsdp().plan(model, {}));
+}
+
+TEST(Fsdp, DoesNotPredictAStoredPlanThatLacksItsSettings) {
+  const TimeModel model(fsdp_example());
+  MergePlan plan = Fsdp().plan(model, {});
+  plan.sharding.reset();
+  EXPECT_THROW(static_cast<void>(predict(model, plan)), UnsupportedError);
+  EXPECT_THROW(static_cast<void>(predict_iteration(model, plan)), UnsupportedError);
 }
 
 TEST(Fsdp, CommunicatesInEveryMicroBatchAndUpdatesOnce) {
@@ -87,8 +101,8 @@ TEST(Fsdp, CommunicatesInEveryMicroBatchAndUpdatesOnce) {
   const Nanoseconds with_update = fsdp_timeline(profile).iteration_ns;
   profile.accumulation = 3;
   const Timeline timeline = fsdp_timeline(profile);
-  EXPECT_EQ(timeline.iteration_ns, 2 * 179 + with_update);
-  EXPECT_EQ(timeline.comm_busy_ns, 3 * 174);
+  EXPECT_EQ(timeline.iteration_ns, 2 * 175 + with_update);
+  EXPECT_EQ(timeline.comm_busy_ns, 3 * 152);
   EXPECT_EQ(timeline.compute_ns, 3 * 85 + 400);
   EXPECT_EQ(fsdp_spans(timeline, Activity::kBackward).size(), 12U);
 }
