@@ -16,7 +16,7 @@ from mergewise_export.command_line import Parser, fit_to_standard_error
 from mergewise_export.errors import ExportError, UsageError, describe, some, told_as
 from mergewise_export.grad_dtype import TORCH_NAMES, grad_dtype_of
 from mergewise_export.inputs import inputs_of
-from mergewise_export.output import InputWatch, output_path
+from mergewise_export.output import InputWatch, output_path, reject_foreign_file, rename_with_timestamp
 from mergewise_export.passes import CudaClock, HostClock, Trainer, sparse_names
 from mergewise_export.summary import summary
 from mergewise_export.times import summarise
@@ -139,7 +139,10 @@ def _export(options):
     if options.output and options.output.endswith("/"):
         with told_as(UsageError, f"making the directory {options.output}"):
             os.makedirs(options.output, exist_ok=True)
-    _check_output(output)
+    is_named = output == options.output
+    if not is_named:
+        reject_foreign_file(output)
+    _check_output(output, is_named)
     # What the user's own code prints must not get into the file.
     with contextlib.redirect_stdout(sys.stderr):
         if options.shapes:
@@ -151,6 +154,8 @@ def _export(options):
             sys.stdout.write(text)
             sys.stdout.flush()
         else:
+            if not is_named and os.path.exists(output):
+                print(f"Older: {rename_with_timestamp(Path(output))}", file=sys.stderr)
             Path(output).write_text(text, encoding="utf-8")
     except OSError as error:
         where = "standard output" if output == "-" else output
@@ -169,7 +174,7 @@ def _check_inputs(options):
         raise UsageError("--vocab is for token ids: add --input-dtype long, or leave it out")
 
 
-def _check_output(output):
+def _check_output(output, is_named):
     """Before minutes of measuring, not after."""
     path = Path(output)
     if output == "-":
@@ -178,7 +183,7 @@ def _check_output(output):
         raise UsageError(f"{output}: is a directory, expected a file to write")
     if not path.parent.is_dir():
         raise UsageError(f"{output}: cannot be written: there is no directory {path.parent}")
-    if not os.access(str(path if path.exists() else path.parent), os.W_OK):
+    if not os.access(str(path if is_named and path.exists() else path.parent), os.W_OK):
         raise UsageError(f"{output}: cannot be written: permission denied")
 
 

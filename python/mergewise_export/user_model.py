@@ -27,7 +27,7 @@ def to_yaml(name, batch, source, times, shapes, grad_dtype="fp32", registered=No
         "times: measured",
         f"source: {json.dumps(source, ensure_ascii=False)}",
         f"forward_ns: {times.forward_ns}",
-        # A file of fp32 gradients does not say so, and older programs can read it.
+        # fp32 is the file's default.
         *([] if grad_dtype == "fp32" else [f"grad_dtype: {grad_dtype}"]),
         *(["find_unused_parameters: true"] if finds_unused else []),
         "tensors:  # in ready order",

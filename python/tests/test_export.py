@@ -4,6 +4,7 @@
 import importlib.util
 import json
 import math
+import os
 import shutil
 import sys
 
@@ -170,6 +171,27 @@ def test_a_folder_gets_the_file(tmp_path):
         done = export("--model", "export_models:Partial", "--batch", 2, "--input-shape", 8, "--name", name, flag, folder)
         assert done.returncode == 0, done.stderr
         assert (tmp_path / "models" / f"{name}.yaml").is_file()
+
+
+@pytest.mark.parametrize("words", [[], ["--shapes"], ["-o", "."]])
+def test_a_file_that_nobody_named_is_rejected_before_the_model_is_built(tmp_path, words):
+    text = "# schema: mergewise/model/1\nepochs: 90\n"
+    (tmp_path / "net.yaml").write_text(text)
+    done = export("--model", "missing:net", "--batch", 2, *words, folder=tmp_path)
+    assert done.returncode == 2 and "net.yaml: exists and is no model file" in done.stderr
+    assert [file.read_text() for file in tmp_path.iterdir()] == [text]
+
+
+def test_an_older_model_file_gets_a_timestamp(tmp_path):
+    older = ['\ufeffname: a\r\nschema: "mergewise/model/1"\r\n'.encode(), b'{"schema": "mergewise/model/1"}']
+    file = tmp_path / "Linear.yaml"
+    for content, name in zip(older, ["Linear-19700102T000000Z.yaml", "Linear-19700102T000000Z-2.yaml"]):
+        file.write_bytes(content)
+        os.utime(file, (86400, 86400))
+        done = export("--model", "torch.nn:Linear", "--kwargs", '{"in_features": 8, "out_features": 4}', "--batch", 2,
+                      "--input-shape", 8, folder=tmp_path)
+        assert done.returncode == 0 and f"Older: {name}" in done.stderr, done.stderr
+        assert (tmp_path / name).read_bytes() == content and read(file.read_text()).keys["name"] == "Linear"
 
 
 @pytest.mark.parametrize(("output", "code"), [("mine.py", 2), ("width.yaml", 2), ("older.yaml", 0)])
