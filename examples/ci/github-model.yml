@@ -24,6 +24,6 @@ jobs:
       - name: Profile and run both sides
         run: |
           mergewise ab --label-base "$BASE" --label-new "$GITHUB_SHA" --html ab.html \
-            --base '(cd base && mergewise-export $MODEL -o ../model.yaml) && mergewise run ./ci.yaml -o {out}' \
-            --new '(cd new && mergewise-export $MODEL -o ../model.yaml) && mergewise run ./ci.yaml -o {out}'
+            --base '(cd base && mergewise export $MODEL -o ../model.yaml) && mergewise run ./ci.yaml -o {out}' \
+            --new '(cd new && mergewise export $MODEL -o ../model.yaml) && mergewise run ./ci.yaml -o {out}'
       - {uses: actions/upload-artifact@v6, if: always(), with: {path: ab.html}}

@@ -53,7 +53,7 @@ status=0
 
 # A run that failed or was stopped keeps its finished cases, but may have written no report.
 if [ -f "$out/result.json" ] && [ ! -f "$out/report.html" ]; then
-  mergewise-report html "$out/result.json" -o "$out/report.html"
+  mergewise report html "$out/result.json" -o "$out/report.html" || status=3
 fi
 if [ "$checked" != 0 ]; then
   echo "Do not trust these times: the check found something to fix, see $out/check.txt" >&2

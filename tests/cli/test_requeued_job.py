@@ -3,6 +3,7 @@
 
 import json
 import os
+import shlex
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -13,15 +14,16 @@ from processes import ROOT
 
 # This stand-in starts one task, whatever its options ask for.
 SRUN = '#!/bin/sh\nwhile [ "${1#-}" != "$1" ]; do shift; done\nunset SLURM_JOB_ID\nexec "$@"\n'
-REPORT = '#!/bin/sh\necho whole >"$4"\n'
 
 
 class Job:
     def __init__(self, program: Path, config: Path) -> None:
         self.directory, self.config = config.parent, config
         self.out = self.directory / "out/7"
-        self.path = os.pathsep.join(map(str, [self.directory, program.parent, os.environ["PATH"]]))
-        for name, text in (("srun", SRUN), ("mergewise-report", REPORT)):
+        # Of our commands, the script's PATH has only `mergewise`, as after a build in a clone.
+        self.path = os.pathsep.join([str(self.directory), os.defpath])
+        wrapper = f'#!/bin/sh\nPATH={shlex.quote(os.environ["PATH"])} exec {shlex.quote(str(program))} "$@"\n'
+        for name, text in (("srun", SRUN), ("mergewise", wrapper)):
             (self.directory / name).write_text(text)
             (self.directory / name).chmod(0o755)
 
@@ -65,7 +67,7 @@ def test_a_job_keeps_only_its_own_cases(job: Job, options: list[str], variables:
     assert done.returncode == 0, done.stderr
     first, second = job.samples()
     assert (first == before) == keeps and second
-    assert not keeps or (job.out / "report.html").read_text() == "whole\n"
+    assert not keeps or "second" in (job.out / "report.html").read_text()
 
 
 def test_a_finding_on_the_earlier_nodes_still_fails_the_job(job: Job) -> None:
@@ -73,3 +75,9 @@ def test_a_finding_on_the_earlier_nodes_still_fails_the_job(job: Job) -> None:
     for restarts in ("1", "2"):
         done = job.start(SLURM_RESTART_COUNT=restarts)
         assert done.returncode == 3 and "Do not trust the kept times" in done.stderr
+
+
+def test_a_run_that_fails_leaves_the_report_of_its_finished_cases(job: Job) -> None:
+    (job.directory / "srun").write_text(SRUN.replace('exec "$@"', '"$@" || exit\n[ "$2" != run ] || exit 3'))
+    done = job.start("--resume")
+    assert done.returncode == 3 and "first" in (job.out / "report.html").read_text(), done.stderr
