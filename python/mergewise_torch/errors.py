@@ -21,7 +21,10 @@ class BucketError(MergewiseError, RuntimeError):
 
 
 class CompressionError(MergewiseError, RuntimeError):
-    """The compression kernels are missing or cannot work here, or the ranks' hooks do not fit together."""
+    """The compression kernels are missing or cannot work here, or the ranks' hooks do not fit together.
+
+    An optimizer's step() raises this if both the optimizer and dgc have a momentum.
+    """
 
 
 class PlanError(MergewiseError, ValueError):

@@ -24,8 +24,10 @@ LONG = [
     "updates.the_rate_of_missed_outliers",
 ]
 # PyTorch 1.13 has no GradScaler for CPUs, list of caps, untyped storage or compiler, and cannot all-reduce bf16.
-# It has neither torch.distributed.checkpoint nor Accelerate.
-NEED_NEW_TORCH = re.compile("scale|overflow|every_compressor_resumes|allocate|compiler|every_ranks_state|the_rate")
+# It has neither torch.distributed.checkpoint nor Accelerate, and no hooks on optimizers.
+NEED_NEW_TORCH = re.compile(
+    "scale|overflow|every_compressor_resumes|allocate|compiler|every_ranks_state|the_rate|second_momentum"
+)
 LAUNCHES = {
     "two": (NEW_TORCH_PYTHON, 2, [case for case in CASES if case not in LONG]),
     "four": (NEW_TORCH_PYTHON, 4, CASES),

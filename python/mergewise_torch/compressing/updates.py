@@ -5,7 +5,7 @@ Error feedback assumes that every mean is applied as it is. What the training di
 in the residuals, and comes back in later steps. Undoing that would take a second copy of the residuals.
 
 An update shows as a call of an optimizer's step(), or as a parameter that was changed in place. A training that shows
-neither gets no warning.
+neither gets no warning. An optimizer that would apply dgc's momentum a second time is an error.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from mergewise_torch.compressing.outliers import Outliers, norm_of
 from mergewise_torch.compressing.parameters import Names, Parameters
 from mergewise_torch.compressing.settings import Settings
 from mergewise_torch.compressing.weights import LoadedWeights
+from mergewise_torch.errors import CompressionError
 from mergewise_torch.global_hooks import GlobalHook
 from mergewise_torch.heap import live_objects
 
@@ -48,6 +49,7 @@ class Updates:
         self, model: torch.nn.Module, parameters: Parameters, settings: Settings, scaler: torch.amp.GradScaler | None
     ) -> None:
         self._parameters, self._settings, self._scaler = parameters, settings, scaler
+        self._has_momentum = settings.id == "dgc" and float(settings.option("momentum")) > 0
         self._warned: set[str] = set()
         self._trained: set[str] = set()  # The parameters that have had an update.
         self._passes = self._optimizer_steps = self._updates_in_place = 0
@@ -118,6 +120,17 @@ class Updates:
             self._optimizer_steps += 1
             self._clips = any(self._was_touched(name) for name in applied)
             self._apply(applied, sees_gradients=True)
+            if self._has_momentum:
+                self._reject_second_momentum(optimizer, set(applied))
+
+    def _reject_second_momentum(self, optimizer: torch.optim.Optimizer, compressed: set[str]) -> None:
+        for group in optimizer.param_groups:
+            if group.get("momentum") and compressed.intersection(self._parameters.known(group["params"])):
+                raise CompressionError(
+                    f"{type(optimizer).__name__} has a momentum of {group['momentum']:g} and dgc one of "
+                    f"{self._settings.option('momentum')}, which together can make the training diverge: set one of "
+                    "the two to 0"
+                )
 
     def _end_pass(self, buckets: int) -> None:
         if buckets != len(self._buckets):  # DDP does not always say which bucket is the last, so each one comes here.

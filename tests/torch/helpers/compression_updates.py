@@ -9,7 +9,8 @@ import sys
 
 import torch
 import torch.distributed as dist
-from compression_models import hooked, our_warnings
+from compression_models import hooked, our_warnings, raises
+from mergewise_torch import CompressionError
 from torch import nn
 
 TOPK = "topk,density=0.01"
@@ -60,6 +61,34 @@ def discarded_gradients_give_one_warning():
         assert moved and ["discarded" in text and "no_sync()" in text for text in warned] == [True], (options, warned)
     for remedy in [{"no_sync": True}, {"no_sync": True, "to_none": False}, {"spec": "qsgd"}]:
         assert _gan(**remedy) == ([], False), remedy
+
+
+def _step(ddp, optimizer):
+    optimizer.zero_grad()
+    ddp(torch.randn(16, 32)).square().mean().backward()
+    optimizer.step()
+
+
+def dgc_rejects_a_second_momentum():
+    for spec, kind, momentum in [
+        ("dgc", torch.optim.SGD, 0.9),
+        ("dgc,momentum=0.5", torch.optim.RMSprop, 0.5),
+    ]:
+        ddp, _ = hooked(_network(), spec)
+        with raises(CompressionError, f"{kind.__name__} has a momentum of {momentum}.*set one of the two to 0"):
+            _step(ddp, kind(ddp.parameters(), 0.01, momentum=momentum))
+
+    ddp, _ = hooked(_network(), "dgc")
+    others = {"params": list(_network().parameters()), "momentum": 0.9}
+    optimizer = torch.optim.SGD([{"params": ddp.parameters()}, others], 0.01)
+    _step(ddp, optimizer)
+    optimizer.param_groups[0]["momentum"] = 0.85  # OneCycleLR does this.
+    with raises(CompressionError, "momentum of 0.85"):
+        _step(ddp, optimizer)
+
+    for spec in ("dgc,momentum=0", TOPK):
+        ddp, _ = hooked(_network(), spec)
+        _step(ddp, torch.optim.SGD(ddp.parameters(), 0.01, momentum=0.9))
 
 
 def one_ddp_with_two_optimizers_is_watched_by_parameter():
