@@ -110,6 +110,7 @@ DECLINED = by_case(
         "complex": "complex_weight",
         "for another model": "plan_with_other_names plan_with_fewer_tensors plan_with_other_shapes "
         "plan_with_other_bytes",
+        "there is no plan": "no_plan_on_the_group_of_ddp",
         "different arguments": "plans_differ",
         "without a pass through": "without_ddp",
         "torch.compile": "compiled",
@@ -127,7 +128,8 @@ ENDED = by_case(
 SAID = by_case(
     {
         "defers nothing": "plan_that_defers_nothing",
-        "was removed": "removed_after_0_steps removed_after_1_steps removed_after_2_steps removed_after_4_steps",
+        "was removed": "removed_after_0_steps removed_after_1_steps removed_after_2_steps removed_after_4_steps "
+        "removed_on_the_group_of_ddp",
         "16 equal buckets": "weights_are_read_in_a_thread",
     }
 )
@@ -150,7 +152,7 @@ def warns_once(first, *parts):
 
 
 def test_every_case_is_listed():
-    listed = [*DEFERRED, *dict(LOST + GIVEN_UP + DECLINED + ENDED + SAID), "no_plan_on_the_group_of_ddp"]
+    listed = [*DEFERRED, *dict(LOST + GIVEN_UP + DECLINED + ENDED + SAID)]
     assert sorted(scenarios_of("train_deferred.py")("names")[0]) == sorted(listed)
 
 
@@ -173,11 +175,6 @@ def test_all_ranks_give_up_a_lost_gain(name, cause, ranks):
     *earlier, last = right(name, ranks)["warned"]
     assert "returns to DDP's all-reduce" in last and cause in last, last
     assert ["loses its gain" in text for text in earlier] in ([], [True]), earlier
-
-
-def test_it_asks_for_a_plan_where_the_halves_can_be_slow():
-    warns_once(first := right("no_plan_on_the_group_of_ddp", 2), "without a plan")
-    assert first["deferred_steps"] == [4]
 
 
 @pytest.mark.parametrize(("name", "reason"), DECLINED)

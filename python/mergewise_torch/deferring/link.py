@@ -138,7 +138,7 @@ os.register_at_fork(after_in_child=lambda: _inherited.extend(_links.values()))
 
 def link_for(group: dist.ProcessGroup, device: torch.device) -> Link:
     """Returns the link for a DDP of this group. It is a collective of the group's ranks, and of no others."""
-    is_gloo = device.type == "cpu" and "cpu:gloo" in failure.backends_of(group)
+    is_gloo = failure.is_gloo_on_cpus(group, device)
     vote = agreement.Vote(offer={"gloo": "1" * is_gloo, "has": "1" * (group in _links)})
     votes = agreement.agree(vote, group, device)
     if not all(one.offer["gloo"] for one in votes):

@@ -25,6 +25,7 @@ from mergewise_torch.deferring.plan import DeferringPlan
 from mergewise_torch.errors import BucketError, MergewiseError
 from mergewise_torch.policies import arguments
 from mergewise_torch.policies.without_search import WithoutSearch
+from mergewise_torch.ranks import failure
 from mergewise_torch.tuning_result import Tuning
 
 if TYPE_CHECKING:
@@ -33,8 +34,8 @@ if TYPE_CHECKING:
 BUCKETS = 16  # without a plan
 WRAPPERS = ("AcceleratedOptimizer", "LightningOptimizer")
 NO_PLAN = (
-    "defer_updates without a plan can be much slower than DDP on NCCL, above all with several GPUs in a node: "
-    "pass the file of `mergewise plan --strategy deferred_gather -o plan.json` as plan=."
+    "there is no plan, without which it can be much slower than DDP on NCCL and on every other back end but Gloo: "
+    "pass the file of `mergewise plan --strategy deferred_gather -o plan.json` as plan="
 )
 
 
@@ -91,6 +92,8 @@ class Deferral:
     def caps_for(self, ddp: DistributedDataParallel, model: nn.Module | None, has_our_hook: bool) -> list[float]:
         weights = reduced.trained_now(ddp)
         support.check_deferring(ddp, weights, self.optimizers if self.has_hook else None, has_our_hook)
+        if self.has_hook and self.plan is None and not failure.is_gloo_on_cpus(ddp.process_group, weights[0].device):
+            raise support.Unsupported(NO_PLAN)
         self._sizes = [sum(weight.nbytes for weight in weights) // BUCKETS]
         if self.plan is not None:
             # A plan has the names of the user's module, which a framework may have put into another one.
@@ -121,8 +124,6 @@ class Deferral:
 
         hook = DeferringHook(ddp, link, defers, self._optimizers, self.gain)
         self.hooks.add(hook)
-        if plan is None and link.is_shared and self.gain.should_log and hook.obstacle(ddp, weights[0]) is None:
-            output.warn(NO_PLAN)
         return hook
 
     def finish(self) -> None:

@@ -133,6 +133,10 @@ def backends_of(group: dist.ProcessGroup) -> str:
         return ""
 
 
+def is_gloo_on_cpus(group: dist.ProcessGroup, device: torch.device) -> bool:
+    return device.type == "cpu" and "cpu:gloo" in backends_of(group)
+
+
 def close_gloo_connections(group: dist.ProcessGroup | dist.ProcessGroupGloo) -> None:
     """Closes this rank's Gloo connections. Gloo has no call for that, but does it when a receive times out."""
     # A peer that has already disconnected causes no timeout, so all peers are tried.

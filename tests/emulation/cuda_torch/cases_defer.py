@@ -84,10 +84,10 @@ def gives_up_behind_a_collective_of_the_loop(rank):
     assert rank.index or "returns to DDP's all-reduce" in texts[-1]
 
 
-def warns_without_a_plan(rank):
+def declines_without_a_plan(rank):
     _join(rank)
-    *_, result, texts = _train(rank, True, lambda: gpus.Chain(4, 100, 0), steps=22, has_plan=False)
-    assert result.deferred_steps == 19 and ["without a plan" in text for text in texts] == [True] * (rank.index == 0)
+    *_, result, texts = _train(rank, True, lambda: gpus.Chain(4, 100, 0), steps=4, has_plan=False)
+    assert result.deferred_steps == 0 and ["there is no plan" in text for text in texts] == [True] * (rank.index == 0)
 
 
 def overlaps_on_the_communicator_of_ddp(rank):

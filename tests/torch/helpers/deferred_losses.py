@@ -6,16 +6,16 @@ from unittest import mock
 
 import torch
 import torch.distributed as dist
-from deferred_life import BYTES, ENDS, compile_ddp
+from deferred_life import BYTES, ENDS, compile_ddp, remove_and_run
 from deferred_training import CASES, case, flat, mlp, plan_for, rank
 from mergewise_torch import internals
-from mergewise_torch.deferring import link
+from mergewise_torch.ranks import failure
 from torch import nn
 
 # A loss from this step on is the first that comes too late for the first vote, so it lasts longest.
 FIRST_LOSS = 9
 # With this, the halves share DDP's communicator, as they do on NCCL.
-SHARING = mock.patch.object(link, "link_for", lambda group, _: link.Link(group))
+SHARING = mock.patch.object(failure, "is_gloo_on_cpus", lambda *_: False)
 
 
 def has_own_reducer(ddp):
@@ -99,4 +99,14 @@ def called_again_after_giving_up(t):
 @SHARING
 def no_plan_on_the_group_of_ddp(t):
     t.start(mlp())
+    return t.run()
+
+
+@case
+@SHARING
+def removed_on_the_group_of_ddp(t):
+    model = mlp()
+    t.start(model, plan=plan_for(model, ENDS, [0, 1, 2]))
+    t.run()
+    remove_and_run(t)
     return t.run()
