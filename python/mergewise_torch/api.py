@@ -40,7 +40,8 @@ def tune(
     training continues with its own buckets and one warning. A rank that cannot send at all still stalls the others.
 
     Other buckets can crash a job whose backward pass has collectives of its own, if the ranks' gradients become ready
-    in different orders. Train such a job without tune(). With Gloo, another process group for them also avoids it.
+    in different orders. tune() keeps your buckets if it sees such orders in a model with SyncBatchNorm. Train a job
+    with other such collectives without tune(), or with Gloo give them another process group.
 
     The result follows the model into each later DDP, as after a second fit() or the unfreezing of layers. That DDP gets
     the hook and the residuals in its first step, and the buckets in its second. An unfinished search begins again. The
@@ -213,8 +214,7 @@ def defer_updates(
         model: The bare module or its DDP. A DDP that wraps the module later is found too.
         optimizer: The model's optimizer, or a list of them.
         plan: The file or dict that `mergewise plan -o` wrote, for `deferred_gather` or a strategy that DDP can follow.
-            Without it, there are about 16 equal buckets, and all but the last are deferred. That can be much slower
-            than DDP, and gives a warning on NCCL.
+            Only Gloo works without it: there are then about 16 equal buckets, and all but the last are deferred.
 
     Returns:
         An object that counts the deferred steps, and has finish() and remove().

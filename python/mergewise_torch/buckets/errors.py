@@ -8,4 +8,4 @@ __all__ = ["BucketError", "TrialSkipped"]
 
 
 class TrialSkipped(Exception):
-    """All ranks raise this if time or memory is too short for a trial. find_buckets() then changes no argument."""
+    """All ranks raise this if a trial is unsafe, or lacks time or memory. find_buckets() then changes no argument."""

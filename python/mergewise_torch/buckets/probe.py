@@ -13,7 +13,15 @@ from mergewise_torch.buckets.job import Job
 from mergewise_torch.buckets.memory import is_out_of_memory
 from mergewise_torch.errors import BucketError
 from mergewise_torch.ranks.group import Ranks
-from mergewise_torch.search.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
+from mergewise_torch.search.readiness import (
+    UNSAFE_ORDER,
+    Readiness,
+    gradient_stamps,
+    has_unsafe_order,
+    readiness_of,
+    ready_order,
+    ready_times,
+)
 
 MIN_STEPS = 3
 MAX_STEPS = 25
@@ -47,6 +55,8 @@ def probe(job: Job, ranks: Ranks, sparse: set[str], seconds: float) -> Readiness
         # The next step still rebuilds the buckets, with a static graph the one after it. The median drops them.
         while len(steps) < MIN_STEPS or (len(steps) < MAX_STEPS and sum(s[-1] for s in steps) < seconds * 1e9):
             steps.append(ranks.largest(_timed_step(job, ddp, stamps, order)))
+            if has_unsafe_order(job, ranks, stamps):
+                raise TrialSkipped(UNSAFE_ORDER)
     readiness = readiness_of(order, steps)
     job.compile_ns = max(first_ns - readiness.end, 0.0) if job.compiled else 0.0
     return readiness

@@ -46,6 +46,10 @@ class DdpModelInfo:
         self.static = bool(arguments.get("static_graph"))
         # With a static graph, DDP learns the ready order even if find_unused_parameters is set.
         self.finds_unused = bool(arguments.get("find_unused_parameters")) and not self.static
+        # Other libraries have layers of their own with this name, such as Detectron2's NaiveSyncBatchNorm.
+        self.has_sync_batch_norm = any(
+            "SyncBatchNorm" in kind.__name__ for part in module.modules() for kind in type(part).__mro__
+        )
         self.own_caps = any(arguments.get(name) is not None for name in CAPS)
 
     @property

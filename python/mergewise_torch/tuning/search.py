@@ -26,7 +26,15 @@ from mergewise_torch.search.costs import all_reduce_costs
 from mergewise_torch.search.memory import MemoryHeadroom
 from mergewise_torch.search.model_info import DdpModelInfo
 from mergewise_torch.search.planner import Profile, candidates, find_binary, profile_of
-from mergewise_torch.search.readiness import Readiness, gradient_stamps, readiness_of, ready_order, ready_times
+from mergewise_torch.search.readiness import (
+    UNSAFE_ORDER,
+    Readiness,
+    gradient_stamps,
+    has_unsafe_order,
+    readiness_of,
+    ready_order,
+    ready_times,
+)
 from mergewise_torch.search.result import MessageOptions, SearchResult, choose_result, forced_result
 from mergewise_torch.search.speedup import MIN_ROUNDS
 from mergewise_torch.tuning.step_hooks import Step, StepHooks
@@ -142,6 +150,8 @@ class Search:
             for _ in range(PROBES):
                 stamps.clear()
                 yield Timed([False])
+                if has_unsafe_order(info, ranks, stamps):
+                    raise BucketError(UNSAFE_ORDER)
                 sparse = {name for name, p in info.parameters.items() if p.grad is not None and p.grad.is_sparse}
                 order = order or ranks.gather(ready_order(info, stamps, sparse))[0]
                 if not order:
