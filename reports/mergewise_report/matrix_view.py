@@ -169,7 +169,7 @@ def _figure(row: ScoredStrategy | None, name: str) -> Cell:
 
 
 def _conditions(result: Result, scores: Sequence[Score], figures: Sequence[str]) -> list[str]:
-    latency = " to ".join(dict.fromkeys(duration(time, 2) for score in scores[:1] for time in score.latency_ns))
+    latency = " to ".join(dict.fromkeys(duration(time, 2) for score in scores[:1] for time in score.latency_ns or ()))
     notes = {
         "“Hidden” is the mean share of the communication that runs under compute.": "hidden" in figures,
         "Slower compute hides more, so a slowdown of over 2 % stands next to it.": any(

@@ -6,10 +6,10 @@ The row of pooled launches covers all of them. docs/schema/result.schema.json de
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Annotated, Any
 
 from mergewise_report.units import NBSP, percent
-from mergewise_report.verdict import Needs
+from mergewise_report.verdict import Name, Needs, one_of
 
 STATUSES = ("ok", "partial", "skipped", "failed")  # Each is worse than the one before.
 _NOTABLE_SLOWDOWN = 0.02
@@ -18,13 +18,13 @@ _LEAST_PRINTED_SHARE = 0.005
 
 @dataclass(frozen=True)
 class CaseRow:
-    label: str = ""
+    label: Name = ""
     is_default: bool = False  # It has DDP's default buckets.
     replaces_built_in: bool = False  # It is a user's command with the name of a built-in strategy.
     swept: Mapping[str, Any] = field(default_factory=dict)
     tuned: Mapping[str, tuple[object, ...]] = field(default_factory=dict)  # Launches may choose different values.
     buckets: tuple[int, ...] = ()
-    status: str = "ok"
+    status: Annotated[str, one_of(*STATUSES)] = "ok"
     reason: str = ""
     flags: tuple[str, ...] = ()
     distrust: tuple[str, ...] = ()

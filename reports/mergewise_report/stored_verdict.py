@@ -2,58 +2,49 @@
 """Reads the key `verdict` of a result or of launches.json, and checks that it fits the cases."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
+from dataclasses import is_dataclass
+from typing import Any, TypeVar
+
+import msgspec
 
 from mergewise_report import metrics
 from mergewise_report.document import Node
-from mergewise_report.older_builds.needs import derived_needs
 from mergewise_report.older_builds.rows import completed_rows, derived_rows
+from mergewise_report.older_builds.verdicts import upgraded
 from mergewise_report.result_types import Case
-from mergewise_report.rows import STATUSES, CaseRow
-from mergewise_report.verdict import (
-    BASES,
-    CAUSES,
-    ENTRY_KINDS,
-    HEADLINE_BASES,
-    ORDERINGS,
-    OUTCOMES,
-    Change,
-    ChangePair,
-    ClusterEntry,
-    ClusterRanking,
-    EntryGroup,
-    GainCause,
-    Headline,
-    Needs,
-    RankedCase,
-    Ranking,
-    Score,
-    ScoredStrategy,
-    Verdict,
-)
+from mergewise_report.rows import CaseRow
+from mergewise_report.verdict import Needs, Verdict
+
+T = TypeVar("T")
 
 _REMEDY = "if you edited the cases, remove the key `verdict` to have them ranked again"
 
 
-def verdict_from(node: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
-    """Raises ResultError with the place of a wrong type, or of an index that names no suitable case."""
-    basis = _choice(node["basis"], BASES)
+def verdict_from(stored: Node, cases: Sequence[Case], simulated: bool) -> Verdict:
+    """Raises ResultError with the place of a wrong value, or of an index that names no suitable case."""
+    node = upgraded(stored, cases)
+    for key in ("rankings", "scores", "clusters"):
+        for table in node.get(key).items():
+            for row in table["rows"].items():
+                row.value["needs"] = _needs(row["needs"])
+    verdict = _converted(node, node.value, Verdict)
     # Other launches may have timed a case that the first one did not.
-    timed = {case.index for case in cases if basis == "launches" or metrics.time_of(case, simulated) is not None}
-    rankings = tuple(_ranking(item, cases, timed) for item in node["rankings"].items())
-    counts = Counter(index for ranking in rankings for index in ranking.cases)
+    is_pooled = verdict.basis == "launches"
+    timed = {case.index for case in cases if is_pooled or metrics.time_of(case, simulated) is not None}
+    with_row = [_ranked_cases(ranking, len(cases), timed) for ranking in node["rankings"].items()]
+    counts = Counter(index for ranking in verdict.rankings for index in ranking.cases)
     for index in range(len(cases)):
         if counts[index] != 1:
             node["rankings"].fail(f"has case {index} {counts[index]} times, expected once; {_REMEDY}")
-    ranked = {row.case for ranking in rankings for row in ranking.rows}
-    return Verdict(
-        basis,
-        _count(node["launches"]),
-        rankings,
-        tuple(_score(item, rankings, cases) for item in node["scores"].items()),
-        tuple(_headline(item, ranked) for item in node["headlines"].items()),
-        tuple(_cluster(item, timed, len(cases)) for item in node.get("clusters").items()),
-    )
+    for score in node["scores"].items():
+        _check_score(score, with_row)
+    for headline in node["headlines"].items():
+        named = [*headline["leaders"].items(), *map(headline.get, ("for_ddp", "for_clipping", "for_fp32"))]
+        _check_indices(named, set().union(*with_row), "a ranked case")
+    for cluster in node.get("clusters").items():
+        _check_cluster(cluster, len(cases), timed)
+    return verdict
 
 
 def rows_from(verdict: Node, launches: Sequence[Sequence[Case]], simulated: bool) -> tuple[CaseRow, ...]:
@@ -69,214 +60,81 @@ def rows_from(verdict: Node, launches: Sequence[Sequence[Case]], simulated: bool
 
 
 def _case_row(node: Node) -> CaseRow:
-    return CaseRow(
-        label=node["label"].required_text(),
-        is_default=node["default"].flag(),
-        replaces_built_in=node["replaces_built_in"].flag(),
-        swept=node["swept"].as_given(),
-        tuned={name: tuple(item.value for item in values.items()) for name, values in node["tuned"].members()},
-        buckets=tuple(map(_count, node["buckets"].items())),
-        status=_choice(node["status"], STATUSES),
-        reason=node["reason"].text(),
-        flags=tuple(item.text() for item in node["flags"].items()),
-        distrust=tuple(item.text() for item in node["distrust"].items()),
-        needs=None if node["needs"].is_null() else _needs(node, ()),
-        hidden=node["hidden"].number(),
-        link_slowed_by=node["link_slowed_by"].number(),
-        time_scale=node["time_scale"].number(),
-        half_weights=node.get("half_weights").flag(),
-        missed_ratio=node.get("missed_ratio").number(),
-        beyond_label={} if node.get("beyond_label").is_null() else node["beyond_label"].as_given(),
-        default_density=node.get("default_density").number(),
-        compute_alone_ns=node.get("compute_alone_ns").number(),
-        comm_ratio=node.get("comm_ratio").number(),
-        compute_slowdown=node.get("compute_slowdown").number(),
-    )
+    # The defaults of CaseRow would pass a row that lacks one of these for a sound one.
+    required = {key: node[key].value for key in ("label", "status", "flags", "distrust", "swept", "tuned", "buckets")}
+    typed = {"is_default": node["default"].flag(), "needs": _needs(node["needs"])}
+    return _converted(node, node.value | required | typed, CaseRow)
 
 
-def _ranking(node: Node, all_cases: Sequence[Case], timed: set[int]) -> Ranking:
-    count = len(all_cases)
-    cases = tuple(item.index(count, "cases") for item in node["cases"].items())
-    if not cases:
-        node["cases"].fail(f"is empty, expected the cases of a job; {_REMEDY}")
-    with_row = {
-        _case(item["case"], timed.intersection(cases), "a timed case of this ranking") for item in node["rows"].items()
-    }
-    if len(with_row) < len(node["rows"].items()):
-        node["rows"].fail(f"has a case twice, expected each once; {_REMEDY}")
-    return Ranking(
-        job=_count(node["job"]),
-        compressor=node["compressor"].required_text(),
-        cases=cases,
-        outcome=_choice(node["outcome"], OUTCOMES),
-        baseline=_optional_case(node["baseline"], with_row),
-        job_baseline=_optional_case(node["job_baseline"], timed),
-        bound_ns=node["bound_ns"].number(),
-        bound_change=node["bound_change"].number(),
-        rows=tuple(_row(item, with_row, all_cases) for item in node["rows"].items()),
-    )
+def _needs(node: Node) -> Needs | None:
+    keys = [needs.key for needs in Needs]
+    if node.value not in (None, *keys):
+        node.fail(f"is {node.value!r}, which is none of {', '.join(keys)}")
+    return None if node.is_null() else Needs[node.value.upper()]
 
 
-def _needs(node: Node, cases: Iterable[Case]) -> Needs:
-    if node.get("needs").is_null():
-        return derived_needs(node, cases)
-    return Needs[_choice(node["needs"], tuple(needs.key for needs in Needs)).upper()]
+def _converted(node: Node, value: object, kind: type[T]) -> T:
+    try:
+        converted = msgspec.convert(value, kind)
+    except msgspec.ValidationError as error:
+        problem, _, place = str(error).partition(" - at `$")
+        Node(None, node.path + place.removesuffix("`"), node.file).fail(f"is wrong ({problem}); {_REMEDY}")
+    _check_ranges(node, converted)
+    return converted
 
 
-def _row(node: Node, with_row: set[int], cases: Sequence[Case]) -> RankedCase:
-    return RankedCase(
-        case=_count(node["case"]),
-        label=node["label"].required_text(),
-        place=_count(node["place"]),
-        leads=node["leads"].flag(),
-        same_plan_as=_optional_case(node["same_plan_as"], with_row),
-        needs=_needs(node, [cases[_count(node["case"])]]),
-        step_ns=_number(node["step_ns"]),
-        low_ns=node["low_ns"].number(),
-        high_ns=node["high_ns"].number(),
-        change=_change(node["change"]),
-        job_change=_change(node.get("job_change")),
-        causes=tuple(
-            GainCause(_choice(item["cause"], CAUSES), _number(item["saved_ns"])) for item in node["causes"].items()
-        ),
-        noisy=node.get("noisy").flag(),
-    )
+def _check_ranges(node: Node, converted: Any) -> None:
+    """Applies the limits of the document's numbers to those that were read."""
+    if is_dataclass(converted):
+        for key, member in vars(converted).items():
+            _check_ranges(node.get(key), member)
+    elif isinstance(converted, tuple):
+        for item, member in zip(node.items(), converted, strict=True):
+            _check_ranges(item, member)
+    elif isinstance(converted, dict):
+        node.as_given()
+    elif type(converted) in (int, float):
+        node.number()
 
 
-def _score(node: Node, rankings: Sequence[Ranking], cases: Sequence[Case]) -> Score:
-    covered, left_out = (
-        tuple(item.index(len(rankings), "rankings") for item in node[key].items())
-        for key in ("rankings", "left_out_rankings")
-    )
-    with_row = [{row.case for row in rankings[index].rows} for index in covered]
-    return Score(
-        compressor=node["compressor"].required_text(),
-        comm_ratio=node["comm_ratio"].number(),
-        rankings=covered,
-        left_out_rankings=left_out,
-        left_out_strategies=tuple(item.required_text() for item in node["left_out_strategies"].items()),
-        outcome=_choice(node["outcome"], OUTCOMES),
-        bound_change=node["bound_change"].number(),
-        rows=tuple(_scored(item, with_row, cases) for item in node["rows"].items()),
-        latency_ns=tuple(map(_number, node.get("latency_ns").items())),
-    )
+def _check_indices(indices: Iterable[Node], allowed: Container[int], expected: str) -> None:
+    for index in indices:
+        if not index.is_null() and index.value not in allowed:
+            index.fail(f"is {index.value}, expected the index of {expected}; {_REMEDY}")
 
 
-def _scored(node: Node, with_row: Sequence[set[int]], all_cases: Sequence[Case]) -> ScoredStrategy:
-    cases = node["cases"].items()
-    if len(cases) != len(with_row) or not cases:
-        node["cases"].fail(f"has {len(cases)} cases, expected one for each of the score's rankings; {_REMEDY}")
-    own = tuple(_case(item, allowed, "a ranked case of its job") for item, allowed in zip(cases, with_row, strict=True))
-    return ScoredStrategy(
-        label=node["label"].required_text(),
-        cases=own,
-        place=_count(node["place"]),
-        leads=node["leads"].flag(),
-        needs=_needs(node, (all_cases[index] for index in own)),
-        change=_change(node["change"]),
-        noisy=node.get("noisy").flag(),
-        hidden=node.get("hidden").number(),
-        compression_ns=node.get("compression_ns").number(),
-        compute_slowdown=node.get("compute_slowdown").number(),
-    )
+def _ranked_cases(ranking: Node, count: int, timed: set[int]) -> set[int]:
+    """Checks a ranking, and returns the cases that have a row in it."""
+    cases, rows = ranking["cases"], ranking["rows"].items()
+    if not cases.value:
+        cases.fail(f"is empty, expected the cases of a job; {_REMEDY}")
+    _check_indices(cases.items(), range(count), "a case")
+    _check_indices((row["case"] for row in rows), timed.intersection(cases.value), "a timed case of this ranking")
+    ranked = {row["case"].value for row in rows}
+    if len(ranked) < len(rows):
+        ranking["rows"].fail(f"has a case twice, expected each once; {_REMEDY}")
+    _check_indices([ranking["baseline"], *(row["same_plan_as"] for row in rows)], ranked, "a ranked case")
+    _check_indices([ranking["job_baseline"]], timed, "a ranked case")
+    return ranked
 
 
-def _headline(node: Node, ranked: set[int]) -> Headline:
-    return Headline(
-        compressor=node["compressor"].required_text(),
-        outcome=_choice(node["outcome"], OUTCOMES),
-        by=_choice(node["by"], HEADLINE_BASES),
-        jobs=_count(node["jobs"]),
-        jobs_led=_count(node["jobs_led"]),
-        leaders=tuple(_case(item, ranked, "a ranked case") for item in node["leaders"].items()),
-        change=_change(node["change"]),
-        for_ddp=_optional_case(node["for_ddp"], ranked),
-        for_ddp_change=_change(node["for_ddp_change"]),
-        for_clipping=_optional_case(node.get("for_clipping"), ranked),
-        for_clipping_change=_change(node.get("for_clipping_change")),
-        for_fp32=_optional_case(node.get("for_fp32"), ranked),
-        for_fp32_change=_change(node.get("for_fp32_change")),
-    )
+def _check_score(score: Node, with_row: Sequence[set[int]]) -> None:
+    rankings = score["rankings"]
+    _check_indices([*rankings.items(), *score["left_out_rankings"].items()], range(len(with_row)), "a ranking")
+    for row in score["rows"].items():
+        cases = row["cases"].items()
+        if len(cases) != len(rankings.value) or not cases:
+            row["cases"].fail(f"has {len(cases)} cases, expected one for each of the score's rankings; {_REMEDY}")
+        for case, ranking in zip(cases, rankings.value, strict=True):
+            _check_indices([case], with_row[ranking], "a ranked case of its job")
 
 
-def _cluster(node: Node, timed: set[int], count: int) -> ClusterRanking:
-    baselines = tuple(_case(item, timed, "a timed case") for item in node["baselines"].items())
-    rows = tuple(_cluster_entry(item, len(baselines), count) for item in node["rows"].items())
-    groups = tuple(_entry_group(item, len(rows)) for item in node.get("groups").items())
-    return ClusterRanking(
-        title=node["title"].required_text(),
-        baselines=baselines,
-        rows=rows,
-        conclusion=tuple(item.required_text() for item in node["conclusion"].items()),
-        notes=tuple(item.required_text() for item in node["notes"].items()),
-        groups=groups or (EntryGroup(heading="", rows=tuple(range(len(rows)))),),
-        baseline_name=node.get("baseline_name").text(),
-        assumed=node.get("assumed").text(),
-    )
-
-
-def _entry_group(node: Node, rows: int) -> EntryGroup:
-    return EntryGroup(
-        heading=node["heading"].text(), rows=tuple(item.index(rows, "rows") for item in node["rows"].items())
-    )
-
-
-def _cluster_entry(node: Node, jobs: int, count: int) -> ClusterEntry:
-    changes = node["changes"].items()
-    if len(changes) != jobs:
-        node["changes"].fail(f"has {len(changes)} changes, expected one for each of the {jobs} jobs; {_REMEDY}")
-    return ClusterEntry(
-        label=node["label"].required_text(),
-        kind=_choice(node["kind"], ENTRY_KINDS),
-        place=None if node["place"].is_null() else _count(node["place"]),
-        needs=_needs(node, ()),
-        cases=tuple(item.index(count, "cases") for item in node["cases"].items()),
-        changes=tuple(map(_change_pair, changes)),
-        score=_change_pair(node["score"]),
-    )
-
-
-def _change_pair(node: Node) -> ChangePair:
-    return ChangePair(_fraction(node["with_slowdown"]), _fraction(node["without_slowdown"]))
-
-
-def _change(node: Node) -> Change | None:
-    if node.is_null():
-        return None
-    return Change(
-        _fraction(node["value"]), node["low"].number(), node["high"].number(), _choice(node["verdict"], ORDERINGS)
-    )
-
-
-def _case(node: Node, allowed: set[int], expected: str) -> int:
-    index = _count(node)
-    if index not in allowed:
-        node.fail(f"is {index}, expected the index of {expected}; {_REMEDY}")
-    return index
-
-
-def _optional_case(node: Node, allowed: set[int]) -> int | None:
-    return None if node.is_null() else _case(node, allowed, "a ranked case")
-
-
-def _number(node: Node) -> float:
-    if node.is_null():
-        node.fail("must be a number, but is null")
-    return float(node.number())
-
-
-def _fraction(node: Node) -> float:
-    if (change := _number(node)) < -1:
-        node.fail(f"is {change:g}, expected -1 or more, because no step takes less than no time")
-    return change
-
-
-def _count(node: Node) -> int:
-    _number(node)
-    return int(node.whole())
-
-
-def _choice(node: Node, choices: Sequence[str]) -> str:
-    if node.value not in choices:
-        node.fail(f"is {node.value!r}, which is none of {', '.join(choices)}")
-    return str(node.value)
+def _check_cluster(cluster: Node, count: int, timed: set[int]) -> None:
+    jobs, rows = len(cluster["baselines"].value), cluster["rows"].items()
+    _check_indices(cluster["baselines"].items(), timed, "a timed case")
+    for group in cluster["groups"].items():
+        _check_indices(group["rows"].items(), range(len(rows)), "a row")
+    for row in rows:
+        _check_indices(row["cases"].items(), range(count), "a case")
+        if (changes := len(row["changes"].value)) != jobs:
+            row["changes"].fail(f"has {changes} changes, expected one for each of the {jobs} jobs; {_REMEDY}")

@@ -2,19 +2,26 @@
 """Holds the verdict of a result: the order of the strategies, their ties and their changes against DDP's default.
 
 The binary decides it, and pages and exports only lay it out. A `case` is an index into the result's cases.
-docs/schema/result.schema.json defines the keys.
+docs/schema/result.schema.json defines the keys, and a stored verdict is checked against the types here.
 """
 
 from dataclasses import dataclass
 from enum import IntEnum
 from functools import cached_property
+from typing import Annotated
 
-BASES = ("measured", "predicted", "launches")
-OUTCOMES = ("winner", "tie", "inconclusive", "too_few_samples", "alone", "unranked")
-ORDERINGS = ("faster", "slower", "no_difference", "inconclusive", "too_few_samples")
+from msgspec import Meta
+
 CAUSES = ("communication", "overlap", "compute")
-HEADLINE_BASES = ("job", "score", "jobs_led")
-ENTRY_KINDS = ("placed", "needs_mixed_precision", "lossy")
+
+
+def one_of(*words: str) -> Meta:
+    return Meta(pattern=f"^({'|'.join(words)})$")
+
+
+Name = Annotated[str, Meta(min_length=1)]
+Fraction = Annotated[float, Meta(ge=-1)]  # No step takes less than no time.
+Outcome = Annotated[str, one_of("winner", "tie", "inconclusive", "too_few_samples", "alone", "unranked")]
 
 
 class Needs(IntEnum):
@@ -38,22 +45,22 @@ class Needs(IntEnum):
 class Change:
     """A step / its baseline's step - 1, so a negative value is faster. The 95 % interval may be missing."""
 
-    value: float
+    value: Fraction
     low: float | None
     high: float | None
-    verdict: str  # one of ORDERINGS
+    verdict: Annotated[str, one_of("faster", "slower", "no_difference", "inconclusive", "too_few_samples")]
 
 
 @dataclass(frozen=True)
 class GainCause:
-    cause: str  # one of CAUSES
+    cause: Annotated[str, one_of(*CAUSES)]
     saved_ns: float  # It is negative if this part works against the gain.
 
 
 @dataclass(frozen=True)
 class RankedCase:
     case: int
-    label: str  # It identifies the strategy across jobs, and is not to be parsed.
+    label: Name  # It identifies the strategy across jobs, and is not to be parsed.
     place: int  # It counts from 1, and ties share it.
     leads: bool  # The case is not measurably slower than the fastest.
     same_plan_as: int | None
@@ -77,9 +84,9 @@ class Ranking:
     """The cases of one job and one compressor."""
 
     job: int
-    compressor: str
+    compressor: Name
     cases: tuple[int, ...]  # It includes those without a row.
-    outcome: str  # one of OUTCOMES
+    outcome: Outcome
     baseline: int | None  # DDP's default with this compressor
     job_baseline: int | None  # DDP's default without compression, or else with the job's first compressor
     bound_ns: float | None
@@ -93,7 +100,7 @@ class Ranking:
 
 @dataclass(frozen=True)
 class ScoredStrategy:
-    label: str
+    label: Name
     cases: tuple[int, ...]  # There is one for each of Score.rankings.
     place: int
     leads: bool
@@ -109,22 +116,22 @@ class ScoredStrategy:
 class Score:
     """The geometric means of the changes over several jobs with one compressor."""
 
-    compressor: str
+    compressor: Name
     comm_ratio: float | None  # It is None for the score over all jobs.
     rankings: tuple[int, ...]  # These are indices into Verdict.rankings.
     left_out_rankings: tuple[int, ...]
-    left_out_strategies: tuple[str, ...]
-    outcome: str
+    left_out_strategies: tuple[Name, ...]
+    outcome: Outcome
     bound_change: float | None
     rows: tuple[ScoredStrategy, ...]  # The best comes first.
-    latency_ns: tuple[float, ...] = ()  # It has the least and the greatest of the jobs, if they are known.
+    latency_ns: tuple[float, ...] | None = None  # It has the least and the greatest of the jobs, if they are known.
 
 
 @dataclass(frozen=True)
 class Headline:
-    compressor: str
-    outcome: str
-    by: str  # one of HEADLINE_BASES
+    compressor: Name
+    outcome: Outcome
+    by: Annotated[str, one_of("job", "score", "jobs_led")]
     jobs: int
     jobs_led: int
     leaders: tuple[int, ...]  # The first is the one to name.
@@ -141,14 +148,14 @@ class Headline:
 class ChangePair:
     """A predicted change against DDP's default, with and without the assumed slowdown of compute."""
 
-    with_slowdown: float
-    without_slowdown: float
+    with_slowdown: Fraction
+    without_slowdown: Fraction
 
 
 @dataclass(frozen=True)
 class ClusterEntry:
-    label: str
-    kind: str  # one of ENTRY_KINDS
+    label: Name
+    kind: Annotated[str, one_of("placed", "needs_mixed_precision", "lossy")]
     place: int | None
     needs: Needs
     cases: tuple[int, ...]  # This and the changes have one item for each of ClusterRanking.baselines.
@@ -168,11 +175,11 @@ class EntryGroup:
 class ClusterRanking:
     """The predicted ranking of a config's strategies on one cluster."""
 
-    title: str
+    title: Name
     baselines: tuple[int, ...]  # DDP's default in each scored job
     rows: tuple[ClusterEntry, ...]
-    conclusion: tuple[str, ...]
-    notes: tuple[str, ...]
+    conclusion: tuple[Name, ...]
+    notes: tuple[Name, ...]
     groups: tuple[EntryGroup, ...]  # Each row is in one of them.
     baseline_name: str = ""  # Older results lack this and the assumptions.
     assumed: str = ""
@@ -180,7 +187,7 @@ class ClusterRanking:
 
 @dataclass(frozen=True)
 class Verdict:
-    basis: str  # one of BASES
+    basis: Annotated[str, one_of("measured", "predicted", "launches")]
     launches: int
     rankings: tuple[Ranking, ...]  # Each case belongs to exactly one.
     scores: tuple[Score, ...]

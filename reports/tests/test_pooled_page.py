@@ -78,7 +78,7 @@ def test_a_paper_gets_one_figure_of_the_pooled_steps(directory, capsys):
         ("launches.json", "88000000.0", "1", "has other times than"),
         ("launches.json", '"launches": 3', '"launches": 4', "launch-4/result.json: cannot be read"),
         ("launches.json", '"launches": 3', '"launches": 3, "results": ["launch-1/result.json"]', "names 1 files"),
-        ("launches.json", '"launches": 3', '"launches": 3, "verdict": {"basis": 1}', "verdict.basis is 1"),
+        ("launches.json", '"launches": 3', '"launches": 3, "verdict": {"basis": 1}', "verdict.basis is wrong"),
     ],
 )
 def test_launches_that_do_not_belong_together_are_refused(directory, capsys, file, old, new, said):

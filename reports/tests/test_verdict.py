@@ -2,8 +2,10 @@
 """Tests that the stored verdict decides, that a damaged one is refused, and what an older result gets instead."""
 
 import math
+import random
 from dataclasses import asdict
 
+import mutations
 import pytest
 from mergewise_report import metrics
 from mergewise_report.document import ResultError
@@ -53,7 +55,7 @@ def test_the_stored_order_decides_whatever_the_times_say(read):
 @pytest.mark.parametrize(
     ("path", "value", "said"),
     [
-        (["basis"], "guessed", "verdict.basis is 'guessed', which is none of"),
+        (["basis"], "guessed", "verdict.basis is wrong (Expected `str` matching regex '^(measured|predicted|"),
         (["rankings"], [], "verdict.rankings has case 0 0 times"),
         (["rankings"], 5, "verdict.rankings must be a list"),
         (["rankings", 0, "cases"], [0, 1, 2], "verdict.rankings has case 2 2 times"),
@@ -65,11 +67,13 @@ def test_the_stored_order_decides_whatever_the_times_say(read):
             "rows[0].case is 3, expected the index of a timed case of this ranking",
         ),
         (["rankings", 0, "rows", 0, "case"], 0, "verdict.rankings[0].rows has a case twice"),
-        (["rankings", 0, "rows", 0, "case"], None, "rows[0].case must be a number"),
+        (["rankings", 0, "rows", 0, "case"], None, "rows[0].case is wrong (Expected `int`, got `null`)"),
         (["rankings", 0, "rows", 0, "step_ns"], -1, "rows[0].step_ns is -1, expected 0 or more"),
-        (["rankings", 0, "rows", 0, "leads"], "yes", "rows[0].leads must be true or false"),
-        (["rankings", 0, "rows", 0, "change", "verdict"], [], "rows[0].change.verdict is [], which is none of"),
-        (["rankings", 0, "rows", 0, "change", "value"], -2, "rows[0].change.value is -2, expected -1 or more"),
+        (["rankings", 0, "rows", 0, "leads"], "yes", "rows[0].leads is wrong (Expected `bool`, got `str`)"),
+        (["rankings", 0, "rows", 0, "change", "verdict"], [], "rows[0].change.verdict is wrong (Expected `str`"),
+        (["rankings", 0, "rows", 0, "change", "value"], -2, "rows[0].change.value is wrong (Expected `float` >= -1"),
+        (["rankings", 0, "rows", 0, "change", "low"], -1e300, "rows[0].change.low is -1e+300, expected 0 or a"),
+        (["rankings", 0, "rows", 0, "needs"], "magic", "rows[0].needs is 'magic', which is none of ddp"),
         (["scores", 0, "rankings"], [0, 2], "verdict.scores[0].rankings[1] is 2"),
         (["scores", 0, "rows", 0, "cases"], [1], "verdict.scores[0].rows[0].cases has 1 cases"),
         (["scores", 0, "rows", 0, "cases"], [3, 1], "verdict.scores[0].rows[0].cases[0] is 3"),
@@ -85,6 +89,11 @@ def test_a_damaged_verdict_is_refused_at_its_place(read, path, value, said):
     with pytest.raises(ResultError) as caught:
         read(document)
     assert said in str(caught.value)
+
+
+def test_every_number_of_a_stored_verdict_has_a_limit(read):
+    changes = mutations.accepted(with_verdict(read, two_jobs()), random.Random(1), (-1e308, 10**19, 10**320))
+    assert [change for change, _ in changes if change.startswith("verdict.")] == []
 
 
 def test_a_verdict_gives_no_time_to_a_case_that_failed(read):
