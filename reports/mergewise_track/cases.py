@@ -100,6 +100,18 @@ class MessageSize:
     bytes: int
 
 
+class Samples(NamedTuple):
+    """Identifies what one run of Mergewise measured for a case, so that a copy of its file is recognized."""
+
+    run: str  # The run's id, or else its start.
+    digest: int
+
+
+def samples_of(run: str, times: Iterable[float | None]) -> Samples | None:
+    """Returns None for a file that does not say which run it is."""
+    return Samples(run, hash(tuple(times))) if run else None
+
+
 @dataclass(frozen=True)
 class Measurement:
     """The value of one case in one run."""
@@ -113,11 +125,13 @@ class Measurement:
     runs: tuple[float, ...] = ()  # The individual values, if `value` pools several processes, as in hyperfine.
     launch: Run = Run()
     legacy: LegacyKey | None = None  # None if earlier builds used the same name and machine.
+    legacy_run: str = ""  # The id that earlier builds gave its run, if that was another.
     details: Details = NO_DETAILS
     table: TablePlace | None = None
     size: MessageSize | None = None
     # The relative standard deviation of single samples, where it may stand in for the noise between runs.
     sample_noise: float | None = None
+    samples: Samples | None = None  # The files of other programs have none.
 
     @property
     def failed(self) -> bool:

@@ -9,7 +9,17 @@ from statistics import median
 
 from mergewise_report.lists import listed
 
-from mergewise_track import causes, collectives, details, fitted_jobs, inference, release_changes, stalls, step_parts
+from mergewise_track import (
+    causes,
+    collectives,
+    details,
+    fitted_jobs,
+    inference,
+    release_changes,
+    shared_runs,
+    stalls,
+    step_parts,
+)
 from mergewise_track.cases import (
     Measurement,
     MessageSize,
@@ -86,7 +96,7 @@ def _pairs(
 def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     sides = [[run.machine | {"unit": run.unit} for run in side if run.value] for side in (old, new)]
     if differing := changes(merge_fields(sides[0]), merge_fields(sides[1])):
-        work = all(change.key in ("precision", "cudnn_convolutions", "compressors") for change in differing)
+        work = all(change.key in ("precision", "priority", "cudnn_convolutions", "compressors") for change in differing)
         same = "in the same way" if work else "on one machine"
         return "; ".join(map(str, differing)) + f"; measure both {same}, or pair them with --match"
     mixed = changes(merge_fields(sides[0][:1]), merge_fields(sides[0]))
@@ -94,6 +104,8 @@ def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
 
 
 def _releases_differ(old: list[Measurement], new: list[Measurement]) -> release_changes.Change | None:
+    if any(run.fitted_step for run in _details(old + new)):
+        return release_changes.FITTED_STEP
     runs = [(run.details, run.software) for run in old + new if run.value]
     fits = combinations([run for run in _details(old + new) if run.ratio_batch], 2)
     return next(
@@ -171,14 +183,8 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
         return replace(row, verdict="skipped", advice=f"on both sides, {_why_no_value(new[:1])}", due=False)
     if not new or not pooled_measurement(new).value:
         why = f"on the new side, {_why_no_value(new)}" if new else "the new side lacks it"
-        return replace(
-            row,
-            verdict="missing",
-            fails=bool(row.base),
-            advice=why,
-            due=bool(row.base) or any(run.failed for run in new),
-            low_power=_is_zero(old),
-        )
+        fails = bool(row.base) or any(run.failed for run in new)
+        return replace(row, verdict="missing", fails=fails, advice=why, due=fails, low_power=_is_zero(old))
     if _is_zero(old) and row.unit == "ns" and (row.new or 0) >= _FAR_FROM_ZERO_NS:
         return replace(row, verdict="slower", fails=True, base=0, advice=FROM_ZERO_ADVICE)
     if not row.base or not row.new:
@@ -210,6 +216,19 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
             advice=f"a verdict needs 3 runs per side: add {lacking} or more",
         )
     return row
+
+
+def _case(name: str, old: list[Measurement], new: list[Measurement], shared: set[Run]) -> _Case:
+    """Leaves out the new side's runs that are `shared` with the base side, because they would dilute a change."""
+    fresh = [run for run in new if not (old and run.value and run.launch in shared)]
+    if len(fresh) == len(new):
+        return _row(name, old, new), (old, new)
+    if any(run.value or run.failed for run in fresh):
+        return replace(_row(name, old, fresh), shares_runs=True), (old, fresh)
+    row = replace(_row(name, old, new), shares_runs=True)
+    if row.verdict in ("", "unclear"):
+        row = replace(row, verdict="not comparable", advice=shared_runs.ADVICE, ratio=None, more_launches=None)
+    return row, (old, new)
 
 
 def _advice(row: Row, threshold: float) -> str:
@@ -285,11 +304,13 @@ def _collectives_of(case: _Case) -> Row | None:
 def _judged_parts(cases: list[_Case], threshold: float, alpha: float) -> dict[str, list[Row]]:
     """Returns the verdicts on the parts of the steps, by the name of their case."""
     tests: dict[step_parts.Test, list[tuple[_Case, step_parts.Part, Row]]] = {}
-    chance = stalls.Chance.of([_details(old) for _, (old, _) in cases])
-    for case in cases:
+    runs = [stalls.Runs.of_sides(*map(_details, sides)) for _, sides in cases]
+    chance = stalls.Chance.of(runs)
+    for case, shared_loss in zip(cases, stalls.shared_losses(runs, threshold), strict=True):
         step, (old, new) = case
         latest = _details(new)
-        for part in step_parts.parts_of(_details(old), latest, step.refitted, latest, chance.explains(latest)):
+        of_stalls = step_parts.stalls_part(latest, chance.explains(latest), shared_loss)
+        for part in step_parts.parts_of(_details(old), latest, step.refitted, of_stalls):
             values = [
                 [value for run in side if run.value and (value := part.value(run.details, run.value))]
                 for side in (old, new)
@@ -367,7 +388,9 @@ def compare(
             [replace(run, fields=dict(run.fields), machine=dict(run.machine)) for run in side] for side in (base, new)
         )
         match(rules, [(run.fields, run.machine) for run in base], [(run.fields, run.machine) for run in new])
-    cases = [(_row(name, old, now), (old, now)) for name, old, now in _pairs(base, new)]
+    pairs = list(_pairs(base, new))
+    shared = shared_runs.launches_in((old, now) for _, old, now in pairs)
+    cases = [_case(name, old, now, shared) for name, old, now in pairs]
     to_test = [(row, measurements) for row, measurements in cases if not row.verdict]
     logs = [
         (

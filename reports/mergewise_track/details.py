@@ -61,6 +61,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     overlap_cost: Amount = 0  # A fitted job's predicted step, divided by that without the slowdown of its compute.
     label: str = ""  # What `run` calls the case's strategy, if that is more than its id.
     min_latency: MinLatency = ""
+    fitted_step: bool = False  # It is a row of mergewise_steps whose job was fitted anew, and has only its step.
 
     @property
     def passes_ns(self) -> float:
@@ -144,5 +145,6 @@ def pooled(runs: Sequence[Details]) -> Details:
         stalling=_known_median(run.stalling for run in runs),
         overlap_cost=_known_median(run.overlap_cost for run in runs),
         label=runs[-1].label,
+        fitted_step=any(run.fitted_step for run in runs),
         min_latency=max(run.min_latency for run in runs),
     )

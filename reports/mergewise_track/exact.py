@@ -66,7 +66,8 @@ def _row(name: str, old: DeterministicFields, new: DeterministicFields) -> Row:
         return Row(name, "skipped", printable(f"on both sides, {new.problem}"), due=False)
     if old.problem or new.problem:
         why = f"on the new side, {new.problem}" if new.problem else f"on the base side, {old.problem}"
-        return Row(name, "missing", printable(why), fails=not old.problem, due=not old.problem)
+        fails = not old.problem or new.problem_kind == "failed"
+        return Row(name, "missing", printable(why), fails=fails, due=fails)
     if old.unpinned or new.unpinned or old.costs != new.costs:
         return Row(name, "not comparable", old.unpinned or new.unpinned or "the costs differ: give both one profile")
     if old.follows_nccl != new.follows_nccl:
@@ -101,8 +102,10 @@ def compare(base: list[DeterministicFields], new: list[DeterministicFields], rul
     rows = []
     for name, (olds, news) in cases.items():
         if not olds or not news:
-            why = "the new side lacks it" if olds else "only the new side has it"
-            rows.append(Row(name, "missing", why, fails=any(not old.problem for old in olds), due=False))
+            failures = [f"on the new side, {new.problem}" for new in news if new.problem_kind == "failed"]
+            why = "the new side lacks it" if olds else printable(min(failures, default="only the new side has it"))
+            fails = bool(failures) or any(not old.problem for old in olds)
+            rows.append(Row(name, "missing", why, fails=fails, due=False))
             continue
         # If several files contain the case, they are paired in order, and the worst pair is reported.
         pairs = [_row(name, olds[at % len(olds)], news[at % len(news)]) for at in range(max(len(olds), len(news)))]

@@ -92,9 +92,8 @@ def _add(options: argparse.Namespace) -> int:
         _place(history, name := history.entry_of(addition), options)
         return addition, added, said, name
 
-    history, (addition, added, said, name) = store.add(
-        options.db, {run for measurement in measurements for run in measurement.details.runs}, edit
-    )
+    runs = {run for own in measurements for run in (*own.details.runs, own.legacy_run) if run}
+    history, (addition, added, said, name) = store.add(options.db, runs, edit)
     count = len(addition.values)
     doubts = trust.summary(
         {

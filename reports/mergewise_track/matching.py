@@ -19,7 +19,8 @@ _BYTES = {
     "GiB": 1 << 30,
     "TiB": 1 << 40,
 }
-_OPTIONAL = ("gpu", "precision", "cudnn_convolutions")  # These describe a machine, but only one side may have them.
+# These describe a machine, but only one side may have them.
+_OPTIONAL = ("gpu", "precision", "priority", "cudnn_convolutions")
 
 
 def _in_bytes(text: str) -> str:

@@ -31,6 +31,11 @@ RULE_CHANGED = Change(
     remedy="name its option `completion`, or measure both sides with one release",
 )
 HOROVOD_RULE = option_key("horovod", "completion")
+FITTED_STEP = Change(
+    "mergewise_steps fitted its job to a ratio, which takes a loss out of its step",
+    remedy="time a stored result.json, or track it with `mergewise run`",
+    refitted=True,
+)
 
 
 def ratio_change(old: Details, new: Details) -> Change | None:
@@ -57,6 +62,8 @@ def ratio_change(old: Details, new: Details) -> Change | None:
 
 
 def change_between(old: Details, old_software: Fields, new: Details, new_software: Fields) -> Change | None:
+    if old.fitted_step != new.fitted_step:
+        return FITTED_STEP._replace(refitted=False)
     if old_software.get("clock") != new_software.get("clock"):
         return CLOCK_CHANGED
     if len({old_software.get(HOROVOD_RULE), new_software.get(HOROVOD_RULE)} - {None}) > 1:

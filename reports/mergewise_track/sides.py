@@ -19,7 +19,7 @@ class Side:
 
 def machine_text(machine: Fields) -> str:
     """Describes a machine without its number of ranks, which is part of a case's name."""
-    words = {"network": "network: {}", "groups": "groups: {}"}
+    words = {"network": "network: {}", "groups": "groups: {}", "priority": "priority: {}"}
     return printable(", ".join(words.get(key, "{}").format(value) for key, value in machine.items() if key != "ranks"))
 
 

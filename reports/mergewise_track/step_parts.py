@@ -54,9 +54,12 @@ class Part:
     test: Test
     value: Callable[[Details, float], float]  # It takes a run's details and step, and gives 0 if the run lacks it.
     confounder: Confounder = Confounder.NONE
+    shared_loss: Row | None = None  # All cases together prove it, even if this case's own values do not.
 
     def checked(self, row: Row, step: Row, old: Sequence[Details], new: Sequence[Details]) -> Row | None:
         """Withdraws a loss that may come from the confounder alone."""
+        if self.shared_loss and not row.fails:
+            row = self.shared_loss
         row = replace(row, least_threshold=self.test.least_threshold)
         match self.confounder:
             case Confounder.SMALLER_BATCH:
@@ -162,25 +165,23 @@ def _overlap() -> Part:
     return Part(test, lambda run, _: run.overlap_cost, Confounder.FASTER_LINK)
 
 
-def _stalls(latest: Sequence[Details], is_chance: bool) -> Part:
-    test = Test("mean step against the median", stalls.MIN_THRESHOLD, is_beside_step=True, unit="")
+def stalls_part(latest: Sequence[Details], is_chance: bool, shared_loss: Row | None) -> Part:
+    """`latest` has the new side's runs, or the last few entries of a history."""
+    test = Test(stalls.NAME, stalls.MIN_THRESHOLD, is_beside_step=True, unit="")
     confounder = Confounder.CHANCE if is_chance else Confounder.SHORTER_MEDIAN
-    if stalls.in_every_run(latest):
-        return Part(test, lambda run, _: run.mean_step, confounder)
+    if shared_loss or stalls.in_every_run(latest):
+        return Part(test, lambda run, _: run.mean_step, confounder, shared_loss)
     return Part(test, lambda run, _: run.stalling, confounder)
 
 
-def parts_of(
-    old: Sequence[Details], new: Sequence[Details], refitted: bool, latest: Sequence[Details], stalls_by_chance: bool
-) -> Iterator[Part]:
+def parts_of(old: Sequence[Details], new: Sequence[Details], refitted: bool, of_stalls: Part) -> Iterator[Part]:
     """Yields what to judge of a case with these runs.
 
-    In a history, `old` ends with the baseline, `new` is the newest entry, and `latest` has the last few. Otherwise
-    `latest` is `new`.
+    In a history, `old` ends with the baseline, and `new` is the newest entry.
     """
     yield from _compute(old, new[-1], refitted)
     yield from _compressor(old, new[-1], refitted)
-    yield _stalls(latest, stalls_by_chance)
+    yield of_stalls
     if refitted:
         yield _overlap()
         yield from _prediction(old, new)

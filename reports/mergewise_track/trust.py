@@ -8,14 +8,12 @@ from mergewise_report.lists import listed
 
 from mergewise_track.cases import printable
 
-FITTED = "fitted"  # Only a row of mergewise_steps has this doubt, because it has nothing but its step to compare.
 # Results without the key `trust` are distrusted for these flags. A cause that is not listed is shown by its name.
 MEANINGS = {
     "few_samples": "got fewer than 10 samples",
     "unstable": "did not settle during warm-up",
     "machine_bound": "measured the machine instead of the emulated link",
     "drift": "drifted during the measurement",
-    FITTED: "had a job that each run fits to a ratio, which hides losses that only `mergewise run` tracks",
 }
 
 

@@ -60,6 +60,7 @@ class Row:
     confounded: bool = False  # It looks slower, but another batch, or the waits of a faster link, may explain that.
     unconfirmed: bool = False  # Only the newest entry of a history deviates, so the next one decides.
     changed_then: list[Difference | str] = field(default_factory=list)  # The software that changed at `began`.
+    shares_runs: bool = False  # The new side has runs of the base side, which are left out of it.
 
     @property
     def figures(self) -> "list[Row]":
@@ -203,6 +204,8 @@ class Comparison:
             doubts.append(f"Another batch may hide slower compute: {listed(by_batch, 1)}.")
         if by_link := [row.name for row in confounded if row.shown is row.relative]:
             doubts.append(f"The waits on a faster link may hide a slower strategy: {listed(by_link, 1)}.")
+        if shared := [row.name for row in self.rows if row.shares_runs]:
+            doubts.append(f"Both sides hold the same runs, so one may be a stale copy: {listed(shared, 1)}.")
         due = [row for row in self.rows if row.due]
         unjudged = sum(not row.is_judged(max(_TOO_WIDE, accepted)) for row in due)
         if 2 * unjudged > len(due) and self.decided:

@@ -50,6 +50,13 @@ def google(factor=1, unit="us"):
     )
 
 
+def dated_google(factor=1):
+    """All such runs began in the same second."""
+    document = json.loads(google(factor))
+    document["context"] |= {"date": "2026-03-01T02:00:07+00:00", "host_name": "runner"}
+    return json.dumps(document)
+
+
 def nvbench(factor=1, noise="0.004", **keys):
     """`keys` are those of the second state."""
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Times in another precision, or with other convolutions, measure other work."""
+"""Times in another precision, with another priority, or with other convolutions, measure other work."""
 
 import json
 from pathlib import Path
@@ -61,3 +61,34 @@ def test_other_work_begins_a_new_series(mergewise: Any, old: Any, new: Any, comp
                 patch.setattr(mergewise_json, "_arithmetic", lambda *_: {})
             assert mergewise(f"history add r --label n{label}").code == 0
     assert len(json.loads(mergewise("history export").out)["series"]) == (1 if comparable else 2)
+
+
+def with_priority(priority: str, factor: float) -> str:
+    document = json.loads(result({"ddp": factor}, {"gpu": {"name": "A100"}}))
+    return json.dumps(document | {"config": {"compute": {"priority": priority}}})
+
+
+def test_another_priority_is_compared_only_on_purpose(mergewise: Any) -> None:
+    side("old", lambda noise: with_priority("normal", noise))
+    side("new", lambda noise: with_priority("own", 1.2 * noise))
+    done = mergewise("compare old new --json")
+    assert done.code == 3 and "priority: normal -> own" in done.cases[name("ddp")]["advice"]
+    assert mergewise("compare old new --json --match priority=normal:own").verdicts == {name("ddp"): "slower"}
+
+
+@pytest.mark.parametrize("by_earlier_build", [False, True])
+@pytest.mark.parametrize(
+    ("old", "new", "verdict"),
+    [("normal", "own", "not comparable"), ("normal", "normal", "slower"), ("own", "own", "slower")],
+)
+def test_a_history_continues_only_with_its_priority(
+    mergewise: Any, by_earlier_build: bool, old: str, new: str, verdict: str
+) -> None:
+    for night in range(12):
+        Path("r").write_text(with_priority(*((old, 1 + night % 3 / 1000) if night < 9 else (new, 1.3))))
+        with pytest.MonkeyPatch.context() as patch:
+            if by_earlier_build and night < 9:
+                patch.setattr(mergewise_json, "_priority", lambda *_, **__: {})
+            assert mergewise(f"history add r --label n{night}").code == 0
+    mergewise("history baseline n8")
+    assert list(mergewise("history check --json").verdicts.values()) == [verdict]

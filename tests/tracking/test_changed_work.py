@@ -114,7 +114,7 @@ def test_their_own_priority_changed_only_fsdp_and_horovod_on_gpus(mergewise, env
 
     side("a", lambda noise: record(noise, 8, "equal"))
     side("b", lambda noise: record(1.3 * noise, 9, priority))
-    assert mergewise("compare a b --format json").verdicts == {
+    assert mergewise(f"compare a b --format json --match priority=equal:{priority}").verdicts == {
         name(strategy): "not comparable" if strategy in changed else "slower" for strategy in strategies
     }
 

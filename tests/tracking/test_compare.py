@@ -172,3 +172,15 @@ def test_the_options_of_paired_strategies_tell_their_cases_apart(mergewise):
             document["config"] = {"strategies_by_compressor": {"topk": [{"ddp": {"cap_bytes": cap}} for cap in (1, 2)]}}
             file.write_text(json.dumps(document))
     assert list(mergewise(COMPARE).verdicts.values()) == ["same", "same"]
+
+
+@pytest.mark.parametrize("exact", ["", "--exact"])
+@pytest.mark.parametrize("in_base", [False, True])
+@pytest.mark.parametrize(("status", "code"), [("failed", 1), ("skipped", 0)])
+def test_a_case_that_fails_needs_no_base_to_fail(mergewise, status, code, in_base, exact):
+    for directory in "ab":
+        results(directory, {"ddp": 1}, predicted_ns=1e6)
+    for directory in "ab" if in_base else "b":
+        Path(directory, "mine").write_text(result({"mine": 1}, status=status, reason="why"))
+    done = mergewise(f"compare a b --json {exact}")
+    assert done.code == code and done.cases[name("mine")]["fails"] == bool(code)

@@ -225,3 +225,13 @@ def test_a_full_disk_is_not_called_damage(add):
         db.execute("PRAGMA max_page_count = 1")
         db.execute("INSERT INTO anchors (label, moved) VALUES (zeroblob(100000), '')")
     assert DB.read_bytes() == before
+
+
+@pytest.mark.parametrize(("status", "code"), [("failed", 1), ("skipped", 0)])
+def test_a_new_case_fails_the_check_as_long_as_it_fails(mergewise, add, status, code):
+    add([1] * 9)
+    for night in (9, 10):
+        add([1])
+        Path("mine").write_text(result({"mine": 1}, status=status, reason="why"))
+        mergewise(f"history add mine --label n{night}")
+        assert mergewise(CHECK).code == code

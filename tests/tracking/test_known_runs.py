@@ -3,12 +3,13 @@
 
 import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from mergewise_track.history import store
-from samples import hyperfine, name, run_result
+from samples import dated_google, hyperfine, name, run_result, side
 
 pytestmark = pytest.mark.gated
 
@@ -175,3 +176,34 @@ def test_a_history_may_begin_with_a_failure(mergewise):
     assert "Base: n2." in mergewise("history check").out
     for words in ("add --label n3", "baseline"):
         assert mergewise(f"history {words}").code == 2
+
+
+def stored_times(mergewise):
+    cases = json.loads(mergewise("history show copy --json").out)["cases"]
+    return [entry["value"] for case in cases if case["unit"] == "ns" for entry in case["entries"]]
+
+
+def test_runs_that_began_in_one_second_are_all_kept_and_known(mergewise):
+    side("runs", dated_google, launches=3, spread=0.5)
+    for number in (0, 1, 2, 1):
+        assert mergewise(f"history add runs/{number} --label commit").code == 0
+    assert stored_times(mergewise) == [5000, 7500, 2500]
+    assert "has no result" in mergewise("history add runs --label next").out
+
+
+def test_a_directory_of_runs_of_one_second_is_no_new_night_twice(mergewise):
+    side("runs", dated_google, launches=3)
+    mergewise("history add runs --label first")
+    assert "has no result" in mergewise("history add runs --label second").out
+
+
+def test_a_run_that_an_earlier_build_stored_by_its_start_is_known(mergewise):
+    side("runs", dated_google, launches=2, spread=0.5)
+    mergewise("history add runs/0 --label first --db today.db")
+    export, count = re.subn(r"(?<=\+00:00) [0-9a-f]{12}", "", mergewise("history export --db today.db").out)
+    Path("export.json").write_text(export)
+    assert count and mergewise("history import export.json").code == 0
+    assert "has this already" in mergewise("history add runs/0 --label first").out
+    assert "has no result" in mergewise("history add runs/0 --label second").out
+    mergewise("history add runs/1 --label first")
+    assert stored_times(mergewise) == [5000, 7500]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from mergewise_track.readers.files import files_of
-from samples import ROOT
+from samples import ROOT, name, result
 
 
 def launch(number, second, run_id=None, config=None):
@@ -57,3 +57,18 @@ def test_the_keys_that_make_another_benchmark_are_those_of_rank(tmp_path, monkey
     for key in keys:
         launch(2, 20, config={"accumulation": 1, key: {"mode": 2}})
         assert taken() == ([1, 2] if key in (*allowed, "budget", "deadline", "description") else [1]), key
+
+
+def test_a_reused_directory_has_only_its_newest_run(mergewise):
+    stamp = "-20260101T000000Z"
+    files = {"launch-1/result.json": result({"ddp": 1}), "launches.json": "{}"}
+    for older in (f"launch-1/result{stamp}.json", f"launch-1{stamp}/result.json", f"launch-2{stamp}-2/result.json"):
+        files[older] = result({"wfbp": 1})
+    for companion in ("launch-1/bucket_caps.json", f"bucket_caps{stamp}-4711.json", f"launches{stamp}.json"):
+        files[companion] = '{"ddp": [25]}'
+    for file, text in files.items():
+        Path("out", file).parent.mkdir(parents=True, exist_ok=True)
+        Path("out", file).write_text(text)
+    done = mergewise("history add out --label n --json")
+    assert json.loads(done.out)["left_out"] == [] and not done.err
+    assert list(mergewise("history check --json").cases) == [name("ddp")]

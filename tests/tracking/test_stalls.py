@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Steps that stall fail a comparison although the median stays, and a single stalled step does not."""
 
+import json
 import random
+from pathlib import Path
 
 import pytest
 from chance_stalls import CHANCE, STALL, exit_codes, night
 from mergewise_track import texts
-from planted_losses import Site, checked, compared_results, document, history_of_results
+from planted_losses import STEPS, Site, checked, compared_results, document, history_of_results
 
 SITE = Site("fixed batch")
 
@@ -62,6 +64,53 @@ def test_among_many_cases_only_more_stalls_than_chance_gives_fail(stalls, code):
     new = [with_stalls(night(rates, dice), count) for count in stalls]
     assert list(exit_codes(history_of_results(base), new))[-1] == code
     assert compared_results(base[:3], new).exit_code == code
+
+
+def nights_of(cases, count, dice, has_stall):
+    """`has_stall` takes the numbers of a night and a case. One stall makes that run's mean step twice as long."""
+    results = [night([0] * cases, dice) for _ in range(count)]
+    for number, result in enumerate(results):
+        for index, case in enumerate(result["cases"]):
+            case["samples_ns"][3] *= 1 + STEPS * has_stall(number, index)
+    return results
+
+
+@pytest.mark.parametrize(
+    ("has_stall", "code"),
+    [
+        (lambda number, index: True, 1),
+        (lambda number, index: (number + index) % 3 > 0, 1),
+        (lambda number, index: index < 4, 1),
+        (lambda number, index: number == 1, 0),
+        (lambda number, index: number == 1 or index == 0, 0),
+        (lambda number, index: number == index, 0),
+    ],
+    ids=["always", "in two runs of three", "in some cases", "one bad run", "one bad run and a streak", "as before"],
+)
+def test_the_stalls_of_all_cases_are_counted_together(has_stall, code):
+    dice = random.Random(1)
+    base = nights_of(12, 10, dice, lambda number, index: number == index)
+    new = nights_of(12, 3, dice, has_stall)
+    assert list(exit_codes(history_of_results(base), new))[-1] == code
+    assert compared_results(base[:8], new).exit_code == code
+
+
+def test_two_cases_that_stall_every_night_fail_although_their_baseline_had_stalls():
+    dice = random.Random(1)
+    base = nights_of(2, 8, dice, lambda number, index: (number, index) in ((1, 0), (3, 1), (5, 0)))
+    assert checked(history_of_results(base + nights_of(2, 3, dice, lambda *_: True))).exit_code == 1
+
+
+def test_stalls_of_all_cases_are_drawn_and_can_be_accepted(mergewise):
+    nights = nights_of(12, 14, random.Random(1), lambda number, index: number >= 8 and (number + index) % 3 > 0)
+    for number, result in enumerate(nights):
+        Path("night.json").write_text(json.dumps(result))
+        mergewise(f"history add night.json --label n{number}")
+    mergewise("history baseline n7")
+    assert mergewise("history check --html page.html").code == 1
+    assert "all cases together" in Path("page.html").read_text()
+    mergewise("history baseline n10")
+    assert mergewise("history check").code != 1
 
 
 def test_the_output_says_which_threshold_holds_for_a_part():

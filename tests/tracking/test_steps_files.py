@@ -7,16 +7,18 @@ from pathlib import Path
 import pytest
 
 NAME = "step/net/mg_wfbp/none/batch:2/ranks:2/manual_time"
+FITTED = NAME.replace("/ranks", "/ratio:1/ranks")
 pytestmark = pytest.mark.usefixtures("empty_directory")
 
 
-def write(path, name=NAME, label="", plan=None, buckets=2, **context):
+def write(path, name=NAME, label="", plan=None, buckets=2, is_stored=False, **context):
     """Without a plan, the file is that of an earlier build."""
     number = int(Path(path).stem)
     row = {"name": name, "run_type": "iteration", "iterations": 5, "time_unit": "ms", "buckets": buckets}
     row |= {"real_time": 100 + number / 10, "cpu_time": 0.01, "label": label}
     context |= {"date": f"2026-03-{number + 1:02}T02:00:00+00:00", "host_name": "node", "mergewise_version": "0.1.0"}
-    notes = {"mergewise_failed": {}, "mergewise_cases": {name: {"plan": plan, "fitted": "/ratio:" in name}}}
+    case = {"plan": plan, "fitted": "/ratio:" in name and not is_stored}
+    notes = {"mergewise_failed": {}, "mergewise_cases": {name: case}}
     Path(path).parent.mkdir(exist_ok=True)
     Path(path).write_text(json.dumps({"context": context, "benchmarks": [row]} | (notes if plan else {})))
 
@@ -48,9 +50,52 @@ def test_what_explains_a_time_is_named(mergewise, new, said):
 
 
 @pytest.mark.parametrize("plan", [None, "a"])
-def test_a_row_with_a_ratio_does_not_pass_silently(mergewise, plan):
-    side = {"name": NAME.replace("/ranks", "/ratio:1/ranks"), "plan": plan}
-    assert "hides losses" in compared(mergewise, side, side)[1]
+def test_a_row_that_was_fitted_to_a_ratio_is_not_comparable(mergewise, plan):
+    side = {"name": FITTED, "plan": plan}
+    code, text = compared(mergewise, side, side)
+    assert code == 3 and "1 not comparable" in text and "time a stored result.json" in text
+
+
+def test_a_row_with_the_ratio_of_a_stored_result_is_compared(mergewise):
+    side = {"name": FITTED, "plan": "a", "is_stored": True}
+    assert compared(mergewise, side, side)[0] == 0
+
+
+def add_nights(mergewise, nights, **keys):
+    """Each night has a row with a ratio, and two without."""
+    for night in nights:
+        for index, name in enumerate((FITTED, NAME, NAME.replace("mg_wfbp", "ddp"))):
+            write(f"{index}/{night}.json", name=name, plan="a", **keys)
+        files = (f"{index}/{night}.json" for index in range(3))
+        assert mergewise(f"history add --label n{night}", *files).code == 0
+
+
+def test_a_history_does_not_pass_while_it_tracks_a_fitted_row(mergewise):
+    add_nights(mergewise, range(9))
+    mergewise("history baseline --latest")
+    done = mergewise("history check --json --html page.html")
+    assert done.code == 3 and done.cases[FITTED]["refitted"]
+    assert sorted(done.verdicts.values()) == ["not comparable", "same", "same"]
+    # Earlier builds stored such a row with a doubt.
+    Path("old.json").write_text(mergewise("history export").out.replace('"fitted_step":true', '"distrust":["fitted"]'))
+    assert "fitted_step" not in Path("old.json").read_text()
+    mergewise("history import old.json --db old.db")
+    assert mergewise("history check --json --db old.db").cases == done.cases
+    assert mergewise("history remove --case", FITTED).code == mergewise("history check").code == 0
+
+
+def test_the_fitted_entries_are_no_baseline_for_a_stored_job(mergewise):
+    add_nights(mergewise, range(9))
+    add_nights(mergewise, range(9, 17), is_stored=True)
+    mergewise("history baseline n8")
+    assert "earlier entries are not compared" in mergewise("history check --json").cases[FITTED]["advice"]
+
+
+def test_a_copy_of_the_base_does_not_pass(mergewise):
+    for number in range(3):
+        for side in ("base", "new"):
+            write(f"{side}/{number}.json", plan="a")
+    assert mergewise("compare base new --json").verdicts == {NAME: "not comparable"}
 
 
 def test_last_nights_file_is_no_new_night(mergewise):

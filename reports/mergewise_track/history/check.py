@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from mergewise_track import causes, collectives, fitted_jobs, inference, stalls, step_parts
+from mergewise_track import causes, collectives, fitted_jobs, inference, release_changes, stalls, step_parts
 from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS
@@ -65,9 +65,8 @@ class _Check:
         expected = bool(line.entries) and max([line.entries[-1], *line.repeated]) >= self.baseline_of(line)
         if problem := line.problems.get(self.newest):
             verdict = "skipped" if not expected and problem.kind == "skipped" else "missing"
-            return Row(
-                line.name, verdict, problem.text, expected, line.series.unit, due=expected or problem.kind == "failed"
-            )
+            fails = expected or problem.kind == "failed"
+            return Row(line.name, verdict, problem.text, fails, line.series.unit, due=fails)
         if not expected or any(self._succeeds(other, line) for other in self._namesakes(line)):
             return None
         advice = (
@@ -95,6 +94,23 @@ class _Check:
                     low_power=True,
                 )
         return None
+
+    def fitted_step(self, line: Line) -> Row | None:
+        """Returns a "not comparable" row if the newest entry has nothing but a step that was fitted to a ratio."""
+        if not line.details.get(self.newest, NO_DETAILS).fitted_step:
+            return None
+        change = release_changes.FITTED_STEP
+        return Row(
+            line.name,
+            "not comparable",
+            f"{change.text}: {change.remedy}",
+            unit=line.series.unit,
+            base=line.values[line.at(self.baseline_of(line))],
+            new=line.values[-1],
+            low_power=True,
+            why_not_comparable=change.text,
+            refitted=change.refitted,
+        )
 
     def from_zero(self, line: Line) -> Row | None:
         """Returns a "slower" row if the case took no measurable time at its baseline, and takes a long time now."""
@@ -321,13 +337,17 @@ class _Check:
         baselines = list(map(self.baseline_of, lines))
         olds = [line.window(0, line.at(baseline) + 1) for line, baseline in zip(fits, baselines, strict=True)]
         news = [[line.details.get(line.entries[-1], NO_DETAILS)] for line in lines]
-        chance = stalls.Chance.of(olds)
+        runs = [
+            stalls.Runs.of_history(old, line.window(line.at(baseline) + 1, len(line.entries)))
+            for old, line, baseline in zip(olds, fits, baselines, strict=True)
+        ]
+        chance, shared_losses = stalls.Chance.of(runs), stalls.shared_losses(runs, threshold)
         for index, row in enumerate(rows):
             if row.refitted or row.verdict != "not comparable":
                 recent = fits[index].window(0, len(fits[index].entries))
-                latest = recent[-inference.MIN_RUNS :]
                 is_chance = chance.explains_history(recent[-_STALL_ENTRIES:])
-                for part in step_parts.parts_of(olds[index], news[index], row.refitted, latest, is_chance):
+                of_stalls = step_parts.stalls_part(recent[-inference.MIN_RUNS :], is_chance, shared_losses[index])
+                for part in step_parts.parts_of(olds[index], news[index], row.refitted, of_stalls):
                     tests.setdefault(part.test, {})[index] = part
         found: list[list[Row]] = [[] for _ in rows]
         for test, parts in tests.items():
@@ -388,6 +408,8 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
         current, _ = line.since_changed_work()
         if judge.newest not in line.entries and judge.newest not in line.repeated:
             rows.append(judge.absent(line))
+        elif fitted := judge.fitted_step(line):
+            rows.append(fitted)
         elif from_zero := judge.from_zero(line):
             rows.append(judge.with_details(line, from_zero))
         elif len(current.entries) < changepoints.MIN_ENTRIES:

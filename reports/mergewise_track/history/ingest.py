@@ -63,7 +63,7 @@ def add(
 ) -> tuple[Addition, bool, list[str]]:
     """Adds measurements. Returns the addition, whether it is new, and messages about renamed or migrated series."""
     cases, said = placing.by_index(history, measurements)
-    runs = {name for run in measurements for name in run.details.runs}
+    runs = {name for case in cases.values() for run in case for name in run.details.runs}
     known = {name for addition in history.additions for name in addition.runs} if runs else set()
     # A retried job and a resumed run come again with their label, and bring no run that is unknown.
     earlier = next(

@@ -82,7 +82,7 @@ class Line:
         A new fit to a ratio counts only with `by_fits`.
         """
         if any(
-            details.modeled or details.ratio_batch or max(details.planner, details.work) > 1
+            details.modeled or details.ratio_batch or details.fitted_step or max(details.planner, details.work) > 1
             for details in self.details.values()
         ) or any({"clock", release_changes.HOROVOD_RULE} & self.software[entry].keys() for entry in self.entries):
             runs = [(self.details.get(entry, NO_DETAILS), self.software[entry]) for entry in self.entries]

@@ -10,13 +10,14 @@ from mergewise_track import repeated_tables
 from mergewise_track.cases import Fields, Measurement, name_of, printable
 from mergewise_track.history import corrections
 from mergewise_track.history.records import NAMING, History, Series, series_of
-from mergewise_track.older_builds import gpu_numbers
+from mergewise_track.older_builds import gpu_numbers, run_ids
 from mergewise_track.older_builds.series import continued
 
 
 def by_index(history: History, measurements: list[Measurement]) -> tuple[dict[int, list[Measurement]], list[str]]:
     """Finds or creates the series of each case. Also returns messages about renamed or migrated series."""
     by_series: dict[Series, list[Measurement]] = {}
+    measurements = run_ids.as_stored(history, measurements)
     for run in _with_tables(history, gpu_numbers.continue_series(history, measurements)):
         by_series.setdefault(series_of(run.fields, run.unit, run.machine), []).append(run)
     cases: dict[Series, list[Measurement]] = {}

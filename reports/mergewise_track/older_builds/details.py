@@ -17,6 +17,9 @@ def completed(details: Details) -> Details:
     if details.plans and not details.buckets:
         counts = {plan: int(found[0]) for plan in details.plans if (found := re.match(r"[0-9]{1,9}", plan))}
         details = structs.replace(details, buckets=counts)
+    if "fitted" in details.distrust:
+        others = tuple(flag for flag in details.distrust if flag != "fitted")
+        details = structs.replace(details, fitted_step=True, distrust=others)
     if details.ratio_batch and not (details.link_ns or details.pinned or details.waits):
         latency, per_mib = (details.costs.get(f"all_reduce {part}", 0) for part in ("latency", "per MiB"))
         details = structs.replace(details, link_ns=latency + per_mib * details.layers.get(GRADIENTS, 0) / 2**20)

@@ -77,12 +77,17 @@ def _continue_series(history: History, cases: dict[Series, list[Measurement]], n
 
 
 def _older_keys(history: History) -> dict[Series, Series]:
-    """Earlier builds stored a GPU's precision only as software. Their series continue in their last precision."""
+    """Earlier builds stored the precision and the priority only as software. Their series continue with their last."""
     last = {index: addition.software for addition in history.additions for index in addition.values}
-    found = {}
+    found, stored = {}, set(history.series)
     for index, software in last.items():
         series = history.series[index]
-        if software.get("mode") == "gemm" and "precision" not in (machine := dict(series.machine)):
-            machine["precision"] = software.get("precision", "fp32")
-            found[structs.replace(series, machine=tuple(sorted(machine.items())))] = series
+        machine = dict(series.machine)
+        if software.get("mode") == "gemm":
+            machine.setdefault("precision", software.get("precision", "fp32"))
+        # An entry of several configs has all their priorities.
+        priorities = software.get("priority", "normal").split(" and ")
+        for own in (machine, *({"priority": priority} | machine for priority in priorities)):
+            if (today := structs.replace(series, machine=tuple(sorted(own.items())))) not in stored:
+                found[today] = series
     return found

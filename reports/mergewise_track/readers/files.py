@@ -48,12 +48,15 @@ MEASUREMENTS = (
     "a file of `mergewise run` or `calibrate`, the JSON of Google Benchmark, NVBench, "
     "pytest-benchmark or hyperfine, or nccl-tests' output"
 )
-# Matches a result that `mergewise` renamed with a timestamp when it wrote a newer one. Such a result is incomplete or
-# has another config.
-_OLDER = re.compile(r"(.+)-\d{8}T\d{6}Z(-\d)?\.json")
+_TIMESTAMP = r"-\d{8}T\d{6}Z"
+# A reused directory keeps the files and the launches of its earlier runs under these names.
+_OLDER = re.compile(rf"(.+){_TIMESTAMP}(-\d)?\.json")
+_OLDER_LAUNCH = re.compile(rf"(launch-\d+){_TIMESTAMP}(-\d)?")
 # The advice saves such plans next to its result. They are no cases of the benchmark.
 _ADVISED_PLAN = re.compile(r"plan-[0-9a-f]{8}\.json")
-_COMPANION_NAMES = re.compile(r"launches\.json|ab\.json|.*\.(html|svg|png|pdf|csv|md|xml|ya?ml|db|tex)")
+_COMPANION_NAMES = re.compile(
+    rf"(launches|bucket_caps)({_TIMESTAMP}(-\d+)?)?\.json|ab\.json|.*\.(html|svg|png|pdf|csv|md|xml|ya?ml|db|tex)"
+)
 _COMPANION = re.compile(rb'\s*\{\s*"(displayTimeUnit|traceEvents|schema"\s*:\s*"mergewise/)')
 Item = TypeVar("Item")
 
@@ -89,7 +92,10 @@ def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path
         below[:] = [
             name
             for name in below
-            if not name.startswith(".") and name not in stale and Path(directory, name).resolve() not in seen
+            if not name.startswith(".")
+            and not _OLDER_LAUNCH.fullmatch(name)
+            and name not in stale
+            and Path(directory, name).resolve() not in seen
         ]
         seen.update(Path(directory, name).resolve() for name in below)
         current = set(names)

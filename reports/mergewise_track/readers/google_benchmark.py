@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the JSON of Google Benchmark. Its repetitions share one process, so a file counts as one run."""
 
+import hashlib
 import json
 import re
 from collections import Counter
@@ -11,7 +12,7 @@ import msgspec
 from msgspec import Struct, structs
 
 from mergewise_track import problems
-from mergewise_track.cases import Fields, LegacyKey, Measurement, median_of, nonempty_fields
+from mergewise_track.cases import Fields, LegacyKey, Measurement, median_of, nonempty_fields, samples_of
 from mergewise_track.readers import mergewise_steps
 
 NANOSECONDS = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9}
@@ -132,12 +133,21 @@ def _software(context: Context) -> Fields:
     )
 
 
-def _with_run_id(case: Measurement, context: Context) -> Measurement:
-    """The host and the start identify a run, so that a history does not take an old file for a new night."""
+def _with_run_id(cases: list[Measurement], context: Context) -> list[Measurement]:
+    """A history must not take an old file for a new night. Runs that began in one second differ in their values."""
     if not context.date:
-        return case
-    runs = {f"{context.host_name} {context.date}": case.value or 0}
-    return replace(case, details=structs.replace(case.details, runs=runs))
+        return cases
+    digest = hashlib.sha256(msgspec.json.encode([(case.fields, case.value) for case in cases])).hexdigest()[:12]
+    start = f"{context.host_name} {context.date}"
+    return [
+        replace(
+            case,
+            details=structs.replace(case.details, runs={f"{start} {digest}": case.value or 0}),
+            samples=samples_of(start, [case.value]) if context.mergewise_version else None,
+            legacy_run=start,
+        )
+        for case in cases
+    ]
 
 
 def measurements(raw: dict[str, object]) -> list[Measurement]:
@@ -161,7 +171,7 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
             found.append(
                 case if number == 1 else replace(case, fields=numbered, legacy=LegacyKey(case.fields, machine))
             )
-    return [_with_run_id(case, context) for case in found]
+    return _with_run_id(found, context)
 
 
 def died(text: str) -> bool:

@@ -23,6 +23,7 @@ from mergewise_track.cases import (
     name_of,
     nonempty_fields,
     option_key,
+    samples_of,
     size_text,
 )
 from mergewise_track.causes import GRADIENTS
@@ -123,6 +124,12 @@ def _arithmetic(case: Case, config: Config, environment: Environment) -> Fields:
         return {}
     cudnn = f"{case.cudnn_convolutions} of {convolutions}"
     return {"precision": precision} | ({"cudnn_convolutions": cudnn} if case.cudnn_convolutions else {})
+
+
+def _priority(config: Config, on_gpus: bool) -> Fields:
+    """Returns the priority of the communication stream. Older results lack the key, and had "normal"."""
+    priority = str(config.compute.get("priority", "normal"))
+    return {"priority": priority} if on_gpus or priority != "normal" else {}
 
 
 def _measured(case: Case) -> tuple[float | None, problems.Problem | None]:
@@ -260,11 +267,12 @@ def measurements(result: Result) -> list[Measurement]:
                 fields,
                 value,
                 "ns",
-                machine,
+                machine | _priority(config, on_gpus="gpu" in machine),
                 software[case.communicator] | options,
                 problem,
                 legacy=LegacyKey(earlier, machine, until=3) if earlier != fields else None,
                 details=_details(case, result, config, profiles.get(case.profile), value),
+                samples=samples_of(result.run_id or result.started, case.samples_ns or [value]),
             )
         )
     return _with_relative_steps(result.cases, found)
@@ -298,6 +306,7 @@ def _points(record: Record) -> list[Measurement]:
                 runs={digest: point.ns} if record.started else {},
             ),
             size=MessageSize((curve.collective, curve.variant), point.bytes),
+            samples=samples_of(record.started, [point.ns]),
         )
         for curve in record.calibrations
         for point in curve.points

@@ -45,13 +45,13 @@ def with_details(
 ) -> Measurement:
     """Adds the plan and the doubts. `words` are those of its rows' labels. Files of earlier builds have no `case`."""
     is_fitted = case.fitted if case else "/ratio:" in step.fields["name"]
-    doubts = (words & trust.MEANINGS.keys()) | ({trust.FITTED} if is_fitted else set())
     plans = {f"{case.plan} {buckets:g}": round(buckets)} if case and isinstance(buckets, int | float) else {}
     has_real_gemms = (context.mergewise_compute or "").startswith("real GEMMs")
     details = Details(
         plans=dict.fromkeys(plans, 1),
         buckets=plans,
-        distrust=tuple(sorted(doubts)),
+        distrust=tuple(sorted(words & trust.MEANINGS.keys())),
+        fitted_step=is_fitted,
         work=methods.work_of_steps(int(context.mergewise_method), has_real_gemms),
     )
     throttling = {"throttling": "yes"} if "throttled" in words else {}
