@@ -61,11 +61,13 @@ def test_the_keys_that_make_another_benchmark_are_those_of_rank(tmp_path, monkey
 
 def test_a_reused_directory_has_only_its_newest_run(mergewise):
     stamp = "-20260101T000000Z"
-    files = {"launch-1/result.json": result({"ddp": 1}), "launches.json": "{}"}
-    for older in (f"launch-1/result{stamp}.json", f"launch-1{stamp}/result.json", f"launch-2{stamp}-2/result.json"):
+    files = {"launch-1/result.json": result({"ddp": 1}), "launches.json": "{}", "trace.json": '{"traceEvents": []}'}
+    for older in (f"launch-1/result{stamp}.json", f"launch-1/result{stamp}-2.json"):
         files[older] = result({"wfbp": 1})
     for companion in ("launch-1/bucket_caps.json", f"bucket_caps{stamp}-4711.json", f"launches{stamp}.json"):
         files[companion] = '{"ddp": [25]}'
+    for kind in ("plan", "profile"):
+        files[f"{kind}.json"] = files[f"{kind}{stamp}.json"] = json.dumps({"a": 1, "schema": f"mergewise/{kind}/1"})
     for file, text in files.items():
         Path("out", file).parent.mkdir(parents=True, exist_ok=True)
         Path("out", file).write_text(text)

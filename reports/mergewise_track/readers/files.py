@@ -49,15 +49,14 @@ MEASUREMENTS = (
     "pytest-benchmark or hyperfine, or nccl-tests' output"
 )
 _TIMESTAMP = r"-\d{8}T\d{6}Z"
-# A reused directory keeps the files and the launches of its earlier runs under these names.
+# A reused directory keeps the files of its earlier runs under these names.
 _OLDER = re.compile(rf"(.+){_TIMESTAMP}(-\d)?\.json")
-_OLDER_LAUNCH = re.compile(rf"(launch-\d+){_TIMESTAMP}(-\d)?")
 # The advice saves such plans next to its result. They are no cases of the benchmark.
 _ADVISED_PLAN = re.compile(r"plan-[0-9a-f]{8}\.json")
 _COMPANION_NAMES = re.compile(
     rf"(launches|bucket_caps)({_TIMESTAMP}(-\d+)?)?\.json|ab\.json|.*\.(html|svg|png|pdf|csv|md|xml|ya?ml|db|tex)"
 )
-_COMPANION = re.compile(rb'\s*\{\s*"(displayTimeUnit|traceEvents|schema"\s*:\s*"mergewise/)')
+_TRACE = re.compile(rb'\s*\{\s*"(displayTimeUnit|traceEvents)')
 Item = TypeVar("Item")
 
 
@@ -92,10 +91,7 @@ def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path
         below[:] = [
             name
             for name in below
-            if not name.startswith(".")
-            and not _OLDER_LAUNCH.fullmatch(name)
-            and name not in stale
-            and Path(directory, name).resolve() not in seen
+            if not name.startswith(".") and name not in stale and Path(directory, name).resolve() not in seen
         ]
         seen.update(Path(directory, name).resolve() for name in below)
         current = set(names)
@@ -112,11 +108,16 @@ def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path
 
 def _is_companion(file: Path) -> bool:
     """Whether a file without cases is one that Mergewise itself writes next to its results, such as a report."""
+    if _COMPANION_NAMES.fullmatch(file.name):
+        return True
+    if not file.is_file():  # A pipe has been used up.
+        return False
     with file.open("rb") as stream:
-        head = stream.read(4096)
-    return bool(
-        _COMPANION_NAMES.fullmatch(file.name) or (_COMPANION.match(head) and mergewise_json.RESULT.encode() not in head)
-    )
+        if _TRACE.match(stream.read(4096)):
+            return True
+    with content_of(file) as content:
+        schema = str(content.document().get("schema")) if content.head.lstrip().startswith("{") else ""
+    return schema.startswith("mergewise/") and schema != mergewise_json.RESULT
 
 
 def read_all(
