@@ -131,7 +131,7 @@ run_config() {
 # verify NAME RANKS [KEY...]: checks the results of a tiny model over real NCCL.
 verify() {
   run_config "nccl $1" 40 'workloads: [{file: tiny.yaml}]' 'strategies: [wfbp, single, dear]' "ranks: [$2]" \
-    'iterations: {block: 1, max: 1}' 'deadline: 20s' "${@:3}"
+    'iterations: {block: 1, max: 1}' 'compute: {mode: timed}' 'deadline: 20s' "${@:3}"
 }
 
 # replay NAME MODEL BATCH STRATEGIES [KEY]: replays with real GEMMs. A single GPU gets an emulated link.

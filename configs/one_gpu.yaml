@@ -12,11 +12,11 @@ strategies: [wfbp, single, ddp, mg_wfbp, optimal, priority]
 device: cuda
 collective: nccl
 
-# precision of the layers: fp32, tf32, bf16, fp16 or mixed. Without it, they use TF32 if the GPU has that, and else fp32.
+# precision of the layers: fp32, tf32, bf16, fp16 or mixed. The default is mixed: bf16 if the GPU has it, and else fp16.
 # The type of the gradients is another key, `grad_dtype`.
 # priority: normal puts the communication stream first. high raises both streams, and equal neither, as in DDP.
-# own gives each strategy the priority of its framework.
-compute: {mode: gemm, priority: normal}
+# The default, own, gives each strategy the priority of its framework.
+compute: {mode: gemm}
 
 # A single GPU has no peer, so a kernel emulates each collective: it moves as many bytes as among `ranks` GPUs, and lasts as
 # long as on this link. Plans and predictions are for that many ranks. A compressor receives only its own message.

@@ -21,6 +21,7 @@ mergewise_library(cli
     options/link_option.cpp
     list_command.cpp
     plan/measured_case.cpp
+    options/machine_facts.cpp
     options/model_options.cpp
     own_command.cpp
     plan_command.cpp
@@ -36,6 +37,7 @@ mergewise_library(cli
     options/report_option.cpp
     report_command.cpp
     reproduce_command.cpp
+    run/resumed_request.cpp
     run/run_advisor.cpp
     run/run_arguments.cpp
     run/run_command.cpp

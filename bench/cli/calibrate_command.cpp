@@ -5,6 +5,7 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/machine_facts.hpp"
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/config/run_config.hpp"
@@ -104,7 +105,7 @@ CalibrationRequest request_of(const CalibrateArguments& arguments) {
   request.grad_dtype = arguments.model.grad_dtype.value_or(DType::kFloat32);
   if (request.workload) request.grad_dtype = request.workload->grad_dtype;
   request.compressors = compressors_of(arguments.compressors, request.grad_dtype);
-  request.device = arguments.device;
+  request.device = device_kind(arguments.device);
   request.link = parse_link(arguments.link);
   request.largest = parse_bytes(arguments.largest);
   request.budget_ns = parse_duration(arguments.budget);
@@ -123,44 +124,42 @@ ConfigFingerprint fingerprint_of(const CalibrateArguments& arguments,
   fingerprint["the option --buffers"] = arguments.buffers;
   fingerprint["the option --collectives"] = join(arguments.collectives);
   fingerprint["the option --compressor"] = abbreviate_value(join(arguments.compressors));
-  fingerprint["the option --device"] = request.device;
+  fingerprint["the option --device"] = name_of(request.device);
   fingerprint["the option --grad-dtype"] = name_of(request.grad_dtype);
   fingerprint["the option --largest"] = std::to_string(request.largest);
   if (request.link)
     fingerprint["the option --link"] = fmt::format("{},{}", request.link->a_us, request.link->gbps);
   fingerprint["the option --seed"] = std::to_string(request.seed);
   fingerprint["the option --variants"] = join(arguments.variants);
-  fingerprint["the precision of the GEMMs"] = request.compute.precision;
+  fingerprint["the precision of the GEMMs"] = name_of(request.compute.precision);
   fingerprint["the source of layer times"] = request.measure_layers ? "real GEMMs" : "given times";
   return fingerprint;
 }
 
 // The layer times and the overlapped costs must come from the GEMMs that `run cluster` executes.
-std::vector<std::string> choose_gemm_precision(CalibrationRequest& request,
-                                               const ModelOptions& model, int ranks) {
-  const bool overlaps = std::find(request.variants.begin(), request.variants.end(),
-                                  CostVariant::kBesideCompute) != request.variants.end();
-  if (!request.measure_layers && !overlaps) return {};
-  RunConfig config;
-  config.device = request.device;
-  config.ranks = {ranks};
-  config.compute.mode = "gemm";
-  std::vector<std::string> notes =
-      compute_as_in_training(config, model.accelerator.empty() ? model.arithmetic : "");
-  request.compute = config.compute;
-  return notes;
+RunConfig config_of_calibration(const CalibrateArguments& arguments,
+                                const CalibrationRequest& calibration,
+                                const RankIdentity& identity) {
+  const bool overlaps = std::ranges::count(calibration.variants, CostVariant::kBesideCompute) > 0;
+  RunRequest request = measuring_request(arguments.model, {}, calibration.device, arguments.link);
+  request.compute.mode =
+      calibration.measure_layers || overlaps ? ComputeMode::kGemm : ComputeMode::kTimed;
+  request.flags.ranks = arguments.rank.ranks;
+  RunConfig config = resolve_config(request, machine_facts(request, identity)).config;
+  if (request.flags.arithmetic) check_arithmetic_flag(config);
+  return config;
 }
 
 ExitCode calibrate(const CalibrateArguments& arguments) {
-  check_link_suits_device(arguments.device, arguments.link);
-  check_variables(arguments.device);
-  check_device(arguments.device);
+  const DeviceKind device = device_kind(arguments.device);
+  check_link_suits_device(device, arguments.link);
+  check_variables(device);
+  check_device(device);
   CalibrationRequest request = request_of(arguments);
   const RankIdentity identity = identity_of(arguments.rank);
   const bool should_log = identity.rank == 0 && !local_launch();
   if (should_log) print_notes(accelerator_notes(arguments.model.accelerator));
-  const NetworkOptions network =
-      network_of(arguments.rank, NetworkOptions{}.timeout_ns, arguments.device);
+  const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.timeout_ns, device);
   const std::filesystem::path directory = request.out.parent_path();
   if (identity.rank == 0) {
     prepare_output_directory(directory.empty() ? "." : directory);
@@ -170,11 +169,10 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
                       {arguments.model.file, arguments.model.model, arguments.model.accelerator});
     }
   }
-  note_unused_gpus(arguments.device, identity);
-  const int ranks = arguments.rank.ranks.value_or(kDefaultRanks);
-  const auto precision_notes =
-      choose_gemm_precision(request, arguments.model, is_alone(identity) ? ranks : identity.size);
-  if (should_log) print_notes(precision_notes);
+  note_unused_gpus(device, identity);
+  const RunConfig config = config_of_calibration(arguments, request, identity);
+  const int ranks = config.ranks.front();
+  request.compute = config.compute;
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);
   const bool local = become_rank();
   const Rendezvous rendezvous =

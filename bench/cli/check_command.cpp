@@ -24,11 +24,11 @@ struct CheckArguments {
 
 ExitCode check_here(CheckArguments arguments) {
   arguments.request.budget_ns = parse_duration(arguments.budget);
-  check_device(arguments.request.device);
+  check_device(device_kind(arguments.request.device));
   const RankIdentity identity = identity_of(arguments.rank);
-  const NetworkOptions network =
-      network_of(arguments.rank, NetworkOptions{}.timeout_ns, arguments.request.device);
-  note_unused_gpus(arguments.request.device, identity);
+  const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.timeout_ns,
+                                            device_kind(arguments.request.device));
+  note_unused_gpus(device_kind(arguments.request.device), identity);
   const bool takes_gpus = is_alone(identity) && is_gpu(arguments.request.device);
   const int ranks = arguments.rank.ranks.value_or(
       takes_gpus ? static_cast<int>(load_gpu_module().devices().size()) : 1);

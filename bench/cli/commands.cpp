@@ -6,8 +6,8 @@
 #include "bench/cli/help/help_commands.hpp"
 #include "bench/cli/help/usage_errors.hpp"
 #include "bench/config/choices.hpp"
-#include "bench/core/nvtx_levels.hpp"
 #include "bench/core/quantity.hpp"
+#include "bench/core/run_modes.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
@@ -141,7 +141,7 @@ void reject_thousands_separators(const std::vector<std::string>& words) {
 }
 
 bool names_a_config(const std::string& word) {
-  if (std::ranges::count(nvtx_levels(), as_id(word)) > 0) return false;
+  if (std::ranges::count(mode_names<RangeLevel>(), as_id(word)) > 0) return false;
   if (word.ends_with(".yaml") || word.ends_with(".yml") || word.ends_with(".json")) return true;
   try {
     static_cast<void>(find_config(word));

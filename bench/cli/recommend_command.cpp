@@ -5,6 +5,7 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/machine_facts.hpp"
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/cli/options/report_option.hpp"
@@ -57,47 +58,52 @@ struct RecommendArguments {
   bool verbose = false;
 };
 
-RunConfig config_of(const RecommendArguments& arguments, int ranks, Nanoseconds timeout_ns) {
+RunRequest recommend_request(const RecommendArguments& arguments, Nanoseconds timeout_ns) {
   if (!workload_of(arguments.model)) {
     throw InputError(
         "recommend needs a model: name it with --model (see `mergewise list models`), or give its "
         "file with --file");
   }
-  RunConfig config = measuring_config(arguments.model, {workload_of(arguments.model).value()},
-                                      arguments.device, arguments.link);
-  config.name = kRecommendationName;
-  config.source = "command line";
+  RunRequest request = measuring_request(arguments.model, {workload_of(arguments.model).value()},
+                                         device_kind(arguments.device), arguments.link);
+  request.name = kRecommendationName;
   for (const std::string& id : strategy_ids()) {
     // No call gives DDP the plan of `priority`, and `defer_updates` takes no compressor.
     const bool defers = id == kDeferredGatherStrategy && arguments.compressors.empty();
     if (make_strategy(id)->replayable() && (defers || !extends_robust(id)))
-      config.strategies.push_back({id, {}});
+      request.strategies.push_back({id, {}});
   }
-  if (is_gpu(config.device)) use_nccl_defaults(config.strategies);
-  config.ranks = {ranks};
+  if (is_gpu(arguments.device)) use_nccl_defaults(request.strategies);
+  request.flags.ranks = arguments.rank.ranks;
+  if (!arguments.compressors.empty())
+    request.compressors = parse_compressors(arguments.compressors);
 
   // All strategies get the same number of iterations, and none stops early at a narrow confidence
   // interval. Their blocks are interleaved, so a machine that slows down affects all of them
   // equally.
-  config.iterations.max = 100;
-  config.iterations.target = 1e-9;
-  config.budget_ns = parse_duration(arguments.budget);
-  config.deadline_ns = timeout_ns;
-  config.seed = arguments.seed;
-  return config;
+  request.iterations.max = 100;
+  request.iterations.target = 1e-9;
+  request.budget_ns = parse_duration(arguments.budget);
+  request.deadline_ns = timeout_ns;
+  request.seed = arguments.seed;
+  return request;
 }
 
-LoadedWorkload load_recommend_model(RunConfig& config, const RecommendArguments& arguments) {
-  LoadedWorkload loaded = load_workload(config.workloads.front(), config.compute.accelerator,
-                                        arguments.model.grad_dtype);
-  config.grad_dtype = loaded.workload.grad_dtype;
-  if (!arguments.compressors.empty()) {
-    config.compressors = compressors_for(
-        config.grad_dtype, parse_compressors(arguments.compressors), false, "--compressor");
+RunSettings recommend_settings(const RunRequest& request, const RankIdentity& identity) {
+  const LoadedWorkload loaded =
+      load_workload(request.workloads.front(), accelerator_of(request), request.grad_dtype);
+  const DType dtype = loaded.workload.grad_dtype;
+  const WorkloadFacts facts{
+      .grad_dtype = dtype,
+      .compressors = compressors_for(dtype, request.compressors, false, "--compressor")};
+  const RunConfig config = resolve_config(request, machine_facts(request, identity), facts).config;
+  if (config.ranks.front() < 2) {
+    throw InputError("a single rank sends nothing, so there is nothing to bucket: start 2 or more");
   }
-
   check_workload(config, loaded);
-  return loaded;
+  if (request.flags.arithmetic) check_arithmetic_flag(config);
+  check_backend(config);
+  return {config, {loaded}};
 }
 
 void write_advice(const Result& result, const Recommendation& found,
@@ -156,8 +162,8 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
     found.caps = caps_for_ddp(found.advised->plan, result.profiles.at(found.advised->profile));
   }
   nlohmann::json advice = recommendation_json(found, files);
-  advice["device"] = config.device;
-  advice["collective"] = config.collective;
+  advice["device"] = name_of(config.device);
+  advice["collective"] = collective_library(config.device);
   const bool timed = !why_untimed(found.flags);
   try {
     writer.check_saved();
@@ -180,31 +186,24 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
 
 ExitCode recommend_here(const RecommendArguments& arguments) {
   const NetworkOptions network =
-      network_of(arguments.rank, RunConfig{}.deadline_ns, arguments.device);
+      network_of(arguments.rank, RunConfig{}.deadline_ns, device_kind(arguments.device));
   const RankIdentity identity = identity_of(arguments.rank);
   const bool should_log = identity.rank == 0 && !local_launch();
   if (should_log) print_notes(accelerator_notes(arguments.model.accelerator));
-  const bool alone = is_alone(identity);
-  const int ranks = alone ? arguments.rank.ranks.value_or(kDefaultRanks) : identity.size;
-  if (ranks < 2) {
-    throw InputError("a single rank sends nothing, so there is nothing to bucket: start 2 or more");
-  }
   if (arguments.compressors.size() > 1 || names_all(arguments.compressors)) {
     throw InputError(
         "--compressor: recommend takes one compressor; `mergewise run` compares several");
   }
-  RunConfig config = config_of(arguments, ranks, network.timeout_ns);
-  const std::vector<LoadedWorkload> workloads{load_recommend_model(config, arguments)};
-  check_backend(config);
-  const auto precision_notes = compute_as_in_training(config, arguments.model.arithmetic);
-  if (should_log) print_notes(precision_notes);
+  const RunSettings settings =
+      recommend_settings(recommend_request(arguments, network.timeout_ns), identity);
+  const RunConfig& config = settings.config;
   check_outputs_are_not_inputs(arguments.out,
                                {"result.json", "trace.json", "plan.json", "profile.json"}, {},
                                config.workloads);
   note_unused_gpus(config.device, identity);
-  if (alone) {
+  if (is_alone(identity)) {
     prepare_output_directory(arguments.out);
-    return launch_local_ranks(ranks);
+    return launch_local_ranks(config.ranks.front());
   }
   SessionOptions options;
   options.out = arguments.out;
@@ -216,9 +215,9 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   options.choose = std::bind_front(keep_best, kShortlist);
   options.conclude = [&](const ResultWriter& writer) { return conclude(writer, config, options); };
   if (arguments.report) options.afterwards = write_report_page;
-  const Rendezvous rendezvous =
-      rendezvous_of(arguments.rank, identity, run_fingerprint("recommend", config, workloads));
-  return run_session({config, workloads}, identity, rendezvous, network, options);
+  const Rendezvous rendezvous = rendezvous_of(
+      arguments.rank, identity, run_fingerprint("recommend", config, settings.workloads));
+  return run_session(settings, identity, rendezvous, network, options);
 }
 
 }  // namespace

@@ -75,14 +75,6 @@ void check_one_connection(const RunConfig& config) {
   }
 }
 
-// The library's flags decide how long a case runs.
-RunSettings without_limits(const RunSettings& asked) {
-  RunConfig config = asked.config;
-  config.budget_ns = 0;
-  config.iterations = {.block = config.iterations.block};
-  return {config, asked.workloads};
-}
-
 // The library would exit on a path that it cannot open, which looks like a dead rank.
 std::string output_obstacle(const std::filesystem::path& out, const RunConfig& config) {
   try {
@@ -118,9 +110,10 @@ void note_fitted_jobs(const RunSettings& settings, const std::vector<std::size_t
 
 ExitCode time_steps(RunArguments arguments, const LibraryFlags& flags) {
   arguments.dry_run = flags.lists;
+  arguments.uses_limits = false;  // The library's flags decide how long a case runs.
   const ResolvedRun run = resolve_run(arguments);
   check_one_connection(run.settings.config);
-  const RunSettings settings = without_limits(run.settings);
+  const RunSettings& settings = run.settings;
   const bool is_first = run.identity.rank == 0;
   if (flags.lists) {
     if (is_first) list_steps(settings, flags);

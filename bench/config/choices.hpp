@@ -5,7 +5,9 @@
 
 #include "bench/config/node.hpp"
 #include "bench/core/options.hpp"
+#include "bench/core/run_modes.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <string_view>
@@ -22,6 +24,13 @@ namespace mergewise {
 /// Does the same for a word of the command line.
 [[nodiscard]] std::string one_of(const std::string& word, std::string_view kind,
                                  const std::vector<std::string>& choices);
+
+/// Returns the mode that a node or a word names, and throws like one_of().
+template <RunMode Mode, typename Text>
+[[nodiscard]] Mode mode_from(const Text& text, std::string_view kind) {
+  const std::vector<std::string> names = mode_names<Mode>();
+  return static_cast<Mode>(std::ranges::find(names, one_of(text, kind, names)) - names.begin());
+}
 
 /// These two return the kinds of links between nodes and inside a node, as flags and files name
 /// them.

@@ -122,11 +122,6 @@ bool simulates_link(const Node& root) {
          !has_only_profiles(root);
 }
 
-bool names_all_ranks(const Node& root) {
-  const auto ranks = root.find("ranks");
-  return ranks && detail::is_all(*ranks);
-}
-
 const std::vector<std::string>& keys_inside(const std::string& map) {
   return maps_of_a_run().at(map);
 }

@@ -10,8 +10,7 @@
 
 namespace mergewise {
 
-/// The local ranks on CPUs that `ranks: all` stands for, and that a command without a config
-/// starts.
+/// The local ranks on CPUs that `ranks: all` stands for, which is the default.
 inline constexpr int kDefaultRanks = 2;
 
 enum class ConfigReader { kRun, kSimulate };
@@ -31,10 +30,6 @@ void check_config_keys(ConfigReader reader, const Node& root);
 /// Returns whether `simulate` takes its costs from the config's emulated `link`. It does if there
 /// is no cluster, and some workload is no profile.
 [[nodiscard]] bool simulates_link(const Node& root);
-
-/// Returns whether the config has `ranks: all`. Its reader cannot know that number, so the caller
-/// must set RunConfig::ranks.
-[[nodiscard]] bool names_all_ranks(const Node& root);
 
 /// Returns the valid keys of a run config's map `compute`, `link`, `nccl` or `iterations`.
 [[nodiscard]] const std::vector<std::string>& keys_inside(const std::string& map);

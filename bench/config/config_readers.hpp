@@ -4,7 +4,7 @@
 // header.
 #pragma once
 
-#include "bench/config/run_config.hpp"
+#include "bench/config/run_request.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json_fwd.hpp>
@@ -109,9 +109,8 @@ void use_batch_of_ratio(WorkloadConfig& workload);
 [[nodiscard]] std::vector<ChoiceConfig> read_compressors(const Node& node,
                                                          const ConfigVocabulary& vocabulary);
 [[nodiscard]] std::vector<int> read_ranks(const Node& node);
-[[nodiscard]] RunConfig::Compute read_compute(const Node& node,
-                                              const std::filesystem::path& directory,
-                                              const ConfigVocabulary& vocabulary);
+[[nodiscard]] ComputeRequest read_compute(const Node& node, const std::filesystem::path& directory,
+                                          const ConfigVocabulary& vocabulary);
 [[nodiscard]] RunConfig::Link read_link(const Node& node, const RatioRule& rule);
 
 /// These functions serialize values in the form that a config file uses.

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Loads and validates the config file of `mergewise run`. A run measures one case for each
-// combination of workload, strategy, compressor and number of ranks. docs/reference/config.md
-// describes every key.
+// Defines the config that `mergewise run` measures, in which every value is decided. A run measures
+// one case for each combination of workload, strategy, compressor and number of ranks.
+// docs/reference/config.md describes every key.
 #pragma once
 
 #include "bench/config/node.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/dtype.hpp"
 #include "bench/core/options.hpp"
+#include "bench/core/run_modes.hpp"
 #include "bench/core/units.hpp"
 
 #include <nlohmann/json_fwd.hpp>
@@ -93,42 +95,14 @@ struct RatioRule {
   friend bool operator==(const RatioRule&, const RatioRule&) = default;
 };
 
-/// A validated run config. Keys that the file omits have the defaults below.
-struct RunConfig {
+/// The keys whose defaults depend on nothing else. A request and its config share them.
+struct RunKeys {
   std::string name;  ///< Used in file names, so it has only letters, digits, '.', '_' and '-'.
   std::vector<WorkloadConfig> workloads;
   std::vector<ChoiceConfig> strategies;
-  std::vector<ChoiceConfig> compressors{{"none", {}}};
   /// By a compressor's id, the strategies that it is measured with instead of `strategies`.
   std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor;
-  std::vector<int> ranks{1};  ///< The world sizes to measure.
-  /// Selects the ranks of a case that needs fewer than are running. "spread" takes them from all
-  /// hosts round-robin, and "packed" fills one host before the next.
-  std::string placement = "spread";
-  std::string device = "cpu";
-  std::string collective = "gloo";
-  /// Specifies how the forward and backward passes are executed.
-  struct Compute {
-    /// "timed" simulates compute by waiting for each layer's time. "gemm" runs real GEMMs.
-    std::string mode = "timed";
-    /// The GPU whose layer times are modeled: an id in configs/accelerators, or an absolute path.
-    std::string accelerator = "v100";
-    /// The precision of GEMMs and convolutions: "fp32", or on GPUs also "tf32", "bf16" or "fp16".
-    /// A run replaces "mixed" with bf16, fp16 or fp32, whichever the device has first.
-    std::string precision = "fp32";
-    /// With "normal", a GPU's communication stream has a higher priority than its compute stream.
-    /// With "high" both have the highest, and with "equal" both have the default, as in DDP. "own"
-    /// is like "equal", except for the strategies whose frameworks raise the priority.
-    std::string priority = "normal";
-    /// How GPUs run convolutions: "cudnn" where that is possible, or always as "gemm".
-    std::string convolutions = "cudnn";
-    /// Whether timed steps wait for the compressors' costs, instead of running their kernels. A
-    /// config writes `compressors: simulated`. It needs the mode "timed".
-    bool simulated_compressors = false;
-    /// The costs of simulated compressors by their id, as JSON in the form of a profile, or "".
-    std::string compressor_costs{};
-    friend bool operator==(const Compute&, const Compute&) = default;
-  } compute;
+  Placement placement = Placement::kSpread;
   /// An emulated link, which delays each collective until the time that it would take on a
   /// network with this latency and bandwidth has passed.
   struct Link {
@@ -156,17 +130,10 @@ struct RunConfig {
     /// decides.
     int min_ctas = 0;
     int max_ctas = 0;
-    /// "default", "efficiency" (use fewer CTAs) or "zero" (use copy engines where possible).
-    std::string cta_policy = "default";
+    CtaPolicy cta_policy = CtaPolicy::kDefault;
     bool register_buffers = false;  ///< Whether NCCL registers the buffers for zero-copy access.
-    /// Selects how a bucket is sharded if its size is not divisible by the number of ranks.
-    /// "in_place" pads it where it lies, "padded" copies it into equal shards and back, and
-    /// "grouped" launches one call per rank together. The merge "group_call" always does the
-    /// latter.
-    std::string uneven_shards = "in_place";
-    /// With "buffer", a bucket is one collective on one buffer. With "group_call", each tensor has
-    /// its own collective, and those of a bucket are launched in one NCCL group call.
-    std::string merge = "buffer";
+    UnevenShards uneven_shards = UnevenShards::kInPlace;  ///< A group call always groups them.
+    MergeMode merge = MergeMode::kBuffer;
     friend bool operator==(const Nccl&, const Nccl&) = default;
   };
   std::optional<Nccl> nccl;
@@ -175,10 +142,7 @@ struct RunConfig {
   std::vector<Nccl> nccl_sweep;
   /// The number of micro-batches per iteration. Only the last one sends gradients.
   int accumulation = 1;
-  DType grad_dtype = DType::kFloat32;  ///< The gradient type of all workloads.
-  /// With "slice", gradients are views of one flat buffer, so bucketing copies nothing. With
-  /// "copy", they are copied into a fusion buffer and back, and the copies are measured.
-  std::string buffers = "slice";
+  BufferMode buffers = BufferMode::kSlice;
   /// Specifies when a case has enough samples.
   struct Iterations {
     int block = 5;  ///< The iterations that one strategy runs before the next strategy runs.
@@ -188,16 +152,11 @@ struct RunConfig {
     double target = 0.02;
     friend bool operator==(const Iterations&, const Iterations&) = default;
   } iterations;
-  /// Selects how a searching strategy times its candidate plans. "replay" measures them, and
-  /// "model" predicts them with the performance model.
-  std::string search = "replay";
+  SearchMode search = SearchMode::kReplay;
   Nanoseconds budget_ns = 0;  ///< The wall-clock time limit of the whole run. 0 means no limit.
   std::uint64_t seed = 1;     ///< Seeds the order of the blocks, the bootstrap and the compressors.
   /// The timeout after which an unresponsive rank counts as failed.
   Nanoseconds deadline_ns = 60e9;
-  /// Selects the NVTX ranges for profilers: "off", "groups" (per bucket) or "layers" (also per
-  /// tensor).
-  std::string nvtx = "off";
   /// Whether GPUs launch each iteration as a CUDA graph. The result then compares the iteration
   /// times with and without graphs.
   bool graphs = false;
@@ -205,8 +164,33 @@ struct RunConfig {
 
   std::filesystem::path source;  ///< The config file's path.
   RatioRule ratio_rule{};
-  std::optional<Compute> compute_on_gpus{};  ///< It replaces `compute` if the run uses GPUs.
-  /// Whether this process emits the ranges of "groups" because a profiler watches it, although
+
+  friend bool operator==(const RunKeys&, const RunKeys&) = default;
+};
+
+/// What a run measures. It is made once, from the user's request and the facts of the machine.
+struct RunConfig : RunKeys {
+  std::vector<ChoiceConfig> compressors{{"none", {}}};
+  std::vector<int> ranks{1};  ///< The world sizes to measure.
+  DeviceKind device = DeviceKind::kCpu;
+  /// Specifies how the forward and backward passes are executed.
+  struct Compute {
+    ComputeMode mode = ComputeMode::kTimed;
+    /// The GPU whose layer times are modeled: an id in configs/accelerators, or an absolute path.
+    std::string accelerator = "v100";
+    Precision precision = Precision::kFp32;
+    StreamPriority priority = StreamPriority::kNormal;
+    ConvolutionMode convolutions = ConvolutionMode::kCudnn;
+    /// Whether timed steps wait for the compressors' costs, instead of running their kernels. A
+    /// config writes `compressors: simulated`. It needs ComputeMode::kTimed.
+    bool simulated_compressors = false;
+    /// The costs of simulated compressors by their id, as JSON in the form of a profile, or "".
+    std::string compressor_costs{};
+    friend bool operator==(const Compute&, const Compute&) = default;
+  } compute;
+  DType grad_dtype = DType::kFloat32;  ///< The gradient type of all workloads.
+  RangeLevel nvtx = RangeLevel::kOff;
+  /// Whether this process emits the ranges of its buckets because a profiler watches it, although
   /// nobody chose `nvtx`. It is no key, and may differ between ranks.
   bool is_profiled = false;
 
@@ -218,15 +202,13 @@ struct RunConfig {
 /// It rejects unknown and duplicate keys, wrong types, values out of range, missing files and more
 /// than 10,000 cases. It also rejects duplicate workloads, strategies, compressors and numbers of
 /// ranks, even if they are spelled differently. It does not check whether the device supports the
-/// other settings.
+/// other settings. It opens no model file and no GPU, so it assumes that model files have shapes
+/// and fp32 gradients, and that `ranks: all` means two ranks whose GPUs have bf16.
 [[nodiscard]] RunConfig load_run_config(const std::filesystem::path& file,
                                         const ConfigVocabulary& vocabulary);
 /// Like load_run_config(), for a parsed file. Relative paths start at the directory of `source`.
 [[nodiscard]] RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
                                         const ConfigVocabulary& vocabulary);
-
-/// Throws InputError if the config has more than 10,000 cases.
-void check_case_count(const RunConfig& config);
 
 /// Returns whether the config's `strategies` is the word `all` or a list that contains it. Throws
 /// InputError if the key is missing.

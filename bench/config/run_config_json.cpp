@@ -59,22 +59,25 @@ std::string duration_text(Nanoseconds duration) { return fmt::format("{}ms", dur
 // Later defaults are omitted, because older results lack the keys and --resume compares the
 // configs.
 json compute_json(const RunConfig::Compute& compute) {
-  json object = {{"mode", compute.mode},
+  json object = {{"mode", name_of(compute.mode)},
                  {"accelerator", compute.accelerator},
-                 {"precision", compute.precision},
-                 {"priority", compute.priority}};
+                 {"precision", name_of(compute.precision)},
+                 {"priority", name_of(compute.priority)}};
   if (compute.simulated_compressors) object["compressors"] = "simulated";
   if (compute.convolutions != RunConfig::Compute().convolutions)
-    object["convolutions"] = compute.convolutions;
+    object["convolutions"] = name_of(compute.convolutions);
   if (!compute.compressor_costs.empty())
     object["compressor_costs"] = json::parse(compute.compressor_costs);
   return object;
 }
 
 json nccl_json(const RunConfig::Nccl& nccl) {
-  return {{"min_ctas", nccl.min_ctas},           {"max_ctas", nccl.max_ctas},
-          {"cta_policy", nccl.cta_policy},       {"register_buffers", nccl.register_buffers},
-          {"uneven_shards", nccl.uneven_shards}, {"merge", nccl.merge}};
+  return {{"min_ctas", nccl.min_ctas},
+          {"max_ctas", nccl.max_ctas},
+          {"cta_policy", name_of(nccl.cta_policy)},
+          {"register_buffers", nccl.register_buffers},
+          {"uneven_shards", name_of(nccl.uneven_shards)},
+          {"merge", name_of(nccl.merge)}};
 }
 
 }  // namespace
@@ -87,7 +90,8 @@ std::string changes_of(const RunConfig::Nccl& setting, const RunConfig::Nccl& ba
     if (value == before.at(key)) continue;
     // This follows from the change of `merge`.
     if (key == "uneven_shards" && setting.merge != base.merge &&
-        (setting.merge == "group_call" ? base : setting).uneven_shards == "in_place")
+        (setting.merge == MergeMode::kGroupCall ? base : setting).uneven_shards ==
+            UnevenShards::kInPlace)
       continue;
     text += fmt::format("{}{}={}", text.empty() ? "" : " ", key,
                         value.is_string() ? value.get<std::string>() : value.dump());
@@ -102,27 +106,26 @@ json to_json(const RunConfig& config) {
       {"strategies", detail::json_list(config.strategies, detail::choice_json)},
       {"compressors", detail::json_list(config.compressors, detail::choice_json)},
       {"ranks", config.ranks},
-      {"placement", config.placement},
-      {"device", config.device},
-      {"collective", config.collective},
+      {"placement", name_of(config.placement)},
+      {"device", name_of(config.device)},
+      {"collective", collective_library(config.device)},
       {"compute", compute_json(config.compute)},
       {"accumulation", config.accumulation},
       {"grad_dtype", name_of(config.grad_dtype)},
-      {"buffers", config.buffers},
+      {"buffers", name_of(config.buffers)},
       {"iterations",
        {{"block", config.iterations.block},
         {"max", config.iterations.max},
         {"target", config.iterations.target}}},
       {"seed", config.seed},
       {"deadline", duration_text(config.deadline_ns)},
-      {"nvtx", config.nvtx},
+      {"nvtx", name_of(config.nvtx)},
       {"graphs", config.graphs},
       {"activity", config.activity},
   };
   // These defaults are omitted, because older results lack the keys and --resume compares the
   // configs.
-  if (config.search != RunConfig().search) object["search"] = config.search;
-  if (config.compute_on_gpus) object["compute_on_gpus"] = compute_json(*config.compute_on_gpus);
+  if (config.search != RunConfig().search) object["search"] = name_of(config.search);
   detail::add_ratio_rule(object, config.ratio_rule);
   for (const auto& [id, strategies] : config.strategies_by_compressor) {
     object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);

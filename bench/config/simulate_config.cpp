@@ -132,15 +132,15 @@ void read_replay(const Node& root, const std::filesystem::path& directory,
                  const ConfigVocabulary& vocabulary, SimulateConfig& config) {
   config.link = detail::read_link(root.at("link"), config.ratio_rule);
   const auto ranks = root.find("ranks");
-  config.ranks = RunConfig().ranks;
-  if (ranks)
-    config.ranks = detail::is_all(*ranks) ? std::vector{kDefaultRanks} : detail::read_ranks(*ranks);
+  config.ranks =
+      !ranks || detail::is_all(*ranks) ? std::vector{kDefaultRanks} : detail::read_ranks(*ranks);
   if (config.link->ranks > 0) config.ranks = {config.link->ranks};
   const auto node = root.find("compute");
-  const RunConfig::Compute compute =
-      node ? detail::read_compute(*node, directory, vocabulary) : RunConfig::Compute();
+  const ComputeRequest compute =
+      node ? detail::read_compute(*node, directory, vocabulary) : ComputeRequest();
   if (config.accelerator_names.empty())
-    config.accelerator_names = config.accelerators = {compute.accelerator};
+    config.accelerator_names =
+        config.accelerators = {compute.accelerator.value_or(RunConfig::Compute().accelerator)};
   if (node && !config.compressor_costs) config.compressor_costs = node->find("compressor_costs");
 }
 

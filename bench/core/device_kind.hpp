@@ -12,8 +12,16 @@ enum class DeviceKind { kCpu, kCuda };
   return id == "cuda" ? DeviceKind::kCuda : DeviceKind::kCpu;
 }
 
-[[nodiscard]] constexpr bool is_gpu(std::string_view id) {
-  return device_kind(id) == DeviceKind::kCuda;
+[[nodiscard]] constexpr bool is_gpu(DeviceKind device) { return device == DeviceKind::kCuda; }
+[[nodiscard]] constexpr bool is_gpu(std::string_view id) { return is_gpu(device_kind(id)); }
+
+[[nodiscard]] constexpr const char* name_of(DeviceKind device) {
+  return is_gpu(device) ? "cuda" : "cpu";
+}
+
+/// Returns the id of the library that connects such devices.
+[[nodiscard]] constexpr const char* collective_library(DeviceKind device) {
+  return is_gpu(device) ? "nccl" : "gloo";
 }
 
 }  // namespace mergewise

@@ -2,7 +2,6 @@
 #include "bench/loaders/device_rules.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 
 #include <fmt/format.h>
@@ -15,24 +14,18 @@ namespace {
 // Only max_ctas and merge have an effect on a single GPU with an emulated link.
 bool can_be_emulated(const RunConfig::Nccl& nccl) {
   // Stored configs have the earlier default, "grouped".
-  return nccl.uneven_shards != "padded" &&
+  return nccl.uneven_shards != UnevenShards::kPadded &&
          nccl == RunConfig::Nccl{.max_ctas = nccl.max_ctas,
                                  .uneven_shards = nccl.uneven_shards,
                                  .merge = nccl.merge};
 }
 
 std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
-  const auto only = [](const std::string& key, const std::string& found, const char* expected,
-                       const char* also = "") {
-    return RuleCheck{found != expected && found != also,
-                     fmt::format("'{}: {}' does not go with 'device: cpu', "
-                                 "expected {}",
-                                 key, found, expected)};
-  };
   return {
-      only("collective", config.collective, "gloo"),
-      only("precision", config.compute.precision, "fp32", "mixed"),
-      {config.compute.priority == "high",
+      {config.compute.precision != Precision::kFp32,
+       fmt::format("'precision: {}' does not go with 'device: cpu', expected fp32",
+                   name_of(config.compute.precision))},
+      {config.compute.priority == StreamPriority::kHigh,
        "'priority: high' does not go with 'device: cpu', expected normal"},
       {config.nccl.has_value(),
        "'nccl' does not go with 'device: cpu', which has Gloo: leave it out"},
@@ -48,27 +41,24 @@ std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
 
 std::vector<RuleCheck> check_gpu_settings(const RunConfig& config) {
   const RunConfig::Nccl nccl = config.nccl.value_or(RunConfig::Nccl{});
-  const bool group_call = nccl.merge == "group_call";
+  const bool group_call = nccl.merge == MergeMode::kGroupCall;
   const std::size_t sets =
       config.workloads.size() * config.ranks.size() * config.compressors.size();
   return {
-      {config.collective != "nccl",
-       fmt::format("'collective: {}' does not go with 'device: cuda', expected nccl",
-                   config.collective)},
       {config.link && (config.link->ranks == 0 || config.ranks != std::vector<int>{1}),
        "a 'link' is emulated on GPUs only where a single one stands for several, expected "
        "'ranks: [1]' and in 'link' how many, such as 'ranks: 8'"},
       {config.link && !can_be_emulated(nccl),
        "over an emulated 'link' NCCL sends nothing: of 'nccl' only max_ctas and merge can be set"},
-      {config.compute.mode == "timed" && config.compute.precision != "fp32",
+      {config.compute.mode == ComputeMode::kTimed && config.compute.precision != Precision::kFp32,
        "'precision' applies only to real GEMMs: add 'mode: gemm' to 'compute', or leave it out"},
-      {nccl.cta_policy != "default" && !nccl.register_buffers,
+      {nccl.cta_policy != CtaPolicy::kDefault && !nccl.register_buffers,
        fmt::format("'cta_policy: {}' changes nothing without 'register_buffers: true': add it",
-                   nccl.cta_policy)},
-      {group_call && config.buffers == "copy",
+                   name_of(nccl.cta_policy))},
+      {group_call && config.buffers == BufferMode::kCopy,
        "'merge: group_call' sends tensors from where they are, which 'buffers: copy' is to "
        "prevent: leave one of them out"},
-      {group_call && nccl.uneven_shards == "padded",
+      {group_call && nccl.uneven_shards == UnevenShards::kPadded,
        "'merge: group_call' has no room to pad in: leave it or 'uneven_shards: padded' out"},
       {group_call && compresses(config.compressors),
        "'merge: group_call' has no effect on compressed gradients, which are one message: leave it "
@@ -109,32 +99,11 @@ std::int64_t swept_settings(const RunConfig& config, int ranks) {
          });
 }
 
-std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms) {
-  std::string note = fmt::format("--device cuda: measuring on {} with NCCL", counted(gpus, "GPU"));
-  const bool suits_one_gpu =
-      config.link && (config.link->only_on_one_host || config.link->only_on_one_gpu);
-  if (suits_one_gpu && gpus == 1) {
-    config.link->ranks = std::max(config.link->ranks, 2);
-    note = fmt::format("--device cuda: one GPU stands for {} ranks on the emulated link",
-                       config.link->ranks);
-  } else if (config.link) {
-    if (!config.link->only_on_one_gpu) note += ", without the emulated link";
-    config.link.reset();
-  }
-  config.device = "cuda";
-  config.collective = "nccl";
-  config.ranks = {gpus};
-  if (real_gemms) {
-    config.compute.mode = "gemm";
-    note += "; the layers run as real GEMMs";
-  }
-  return note;
-}
-
 const std::vector<DeviceRules>& device_rules() {
   static const std::vector<DeviceRules> kRules{
-      {"cpu", "the host's CPU", "gloo", "Gloo over TCP", check_cpu_rules},
-      {"cuda", "NVIDIA's GPUs", "nccl", "NCCL", check_gpu_rules},
+      {"cpu", "the host's CPU", collective_library(DeviceKind::kCpu), "Gloo over TCP",
+       check_cpu_rules},
+      {"cuda", "NVIDIA's GPUs", collective_library(DeviceKind::kCuda), "NCCL", check_gpu_rules},
   };
   return kRules;
 }
@@ -147,7 +116,7 @@ std::vector<std::string> device_ids() {
 
 void check_device_rules(const RunConfig& config) {
   for (const DeviceRules& device : device_rules()) {
-    if (config.device != device.id) continue;
+    if (config.device != device_kind(device.id)) continue;
     for (const auto& [violated, message] : device.check_rules(config)) {
       if (violated) throw InputError(fmt::format("{}: {}", config.source.string(), message));
     }

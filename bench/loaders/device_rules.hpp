@@ -33,10 +33,6 @@ void check_device_rules(const RunConfig& config);
 /// Returns whether a single GPU stands for several ranks on the config's emulated link.
 [[nodiscard]] bool emulates_ranks(const RunConfig& config);
 
-/// Converts a config for CPUs or for an emulated link into one for `gpus` real GPUs. With
-/// `real_gemms`, the GPUs run the layers' GEMMs. Returns a note that describes the changes.
-[[nodiscard]] std::string move_to_gpus(RunConfig& config, int gpus, bool real_gemms);
-
 /// Returns whether a setting of `nccl_sweep` can have an effect on this many ranks, and is
 /// measured.
 [[nodiscard]] bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks);

@@ -24,7 +24,7 @@ namespace mergewise {
 namespace {
 
 // Rejects strategies that can only be simulated, before any rank starts.
-void check_replayable(const RunConfig& config, const std::vector<ChoiceConfig>& strategies) {
+void check_replayable(const RunKeys& config, const std::vector<ChoiceConfig>& strategies) {
   for (const ChoiceConfig& choice : strategies) {
     const std::string obstacle = make_strategy(choice.id)->replay_obstacle(choice.options);
     if (obstacle.empty()) continue;
@@ -38,7 +38,7 @@ void check_replayable(const RunConfig& config, const std::vector<ChoiceConfig>& 
 // A profile's costs are never mixed with costs that are measured on this machine.
 void check_compressors(const RunConfig& config, const LoadedWorkload& loaded) {
   if (!loaded.costs.all_reduce || config.compute.simulated_compressors) return;
-  for (const ChoiceConfig& choice : config.compressors) {
+  for (const ChoiceConfig& choice : compressors_of(config, loaded)) {
     if (choice.id == "none" || loaded.profile.compressors.contains(choice.id)) continue;
     throw InputError(fmt::format(
         "{}: the profile of workload '{}' has no costs of compressor '{}': measure them with "
@@ -58,7 +58,7 @@ void check_iteration(const RunConfig& config, const LoadedWorkload& loaded) {
 }
 
 void check_gemm_shapes(const RunConfig& config, const Workload& workload) {
-  if (config.compute.mode == "gemm" && workload.layers.empty()) {
+  if (config.compute.mode == ComputeMode::kGemm && workload.layers.empty()) {
     throw InputError(fmt::format(
         "{}: `compute: {{mode: gemm}}` needs the shapes of a model's layers, but workload "
         "'{}' has only times: use `mode: timed`",
@@ -68,12 +68,12 @@ void check_gemm_shapes(const RunConfig& config, const Workload& workload) {
 
 // The `arithmetic` becomes part of the name of a workload, so real GEMMs must not measure it in
 // another precision.
-void check_arithmetic(const RunConfig& config, const WorkloadConfig& workload) {
-  if (config.compute.mode != "gemm" || workload.arithmetic.empty()) return;
+void check_arithmetic(const RunRequest& request, const WorkloadConfig& workload) {
+  if (compute_mode_of(request) != ComputeMode::kGemm || workload.arithmetic.empty()) return;
   throw InputError(
       fmt::format("{}: `arithmetic` of workload '{}' chooses modeled layer times, but `mode: gemm` "
                   "measures them: leave it out, and set `compute.precision`",
-                  config.source.string(), workload.model));
+                  request.source.string(), workload.model));
 }
 
 // A CUDA graph and the activity records keep every kernel of an iteration in memory.
@@ -90,7 +90,7 @@ void check_kept_kernels(const RunConfig& config, const Workload& workload) {
   }
 }
 
-void check_distinct(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
+void check_distinct(const RunKeys& config, const std::vector<LoadedWorkload>& workloads) {
   for (std::size_t later = 1; later < workloads.size(); ++later) {
     for (std::size_t earlier = 0; earlier < later; ++earlier) {
       const Workload& first = workloads[earlier].workload;
@@ -128,7 +128,7 @@ std::vector<LoadedWorkload> one_for_each_compressor(const std::vector<LoadedWork
 }
 
 // Collectives are calibrated once for all workloads, and what they cost depends on the type.
-DType common_dtype(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
+DType common_dtype(const RunKeys& config, const std::vector<LoadedWorkload>& workloads) {
   const Workload& first = workloads.front().workload;
   for (const LoadedWorkload& other : workloads) {
     if (other.workload.grad_dtype == first.grad_dtype) continue;
@@ -202,52 +202,51 @@ Bytes LoadedWorkload::total_bytes() const {
   return std::accumulate(bytes.begin(), bytes.end(), Bytes{0});
 }
 
-std::vector<LoadedWorkload> load_workloads(RunConfig& config, const ExplicitSettings& overrides) {
-  check_replayable(config, config.strategies);
-  for (const auto& [id, strategies] : config.strategies_by_compressor)
-    check_replayable(config, strategies);
+std::vector<LoadedWorkload> load_workloads(const RunRequest& request) {
+  check_replayable(request, request.strategies);
+  for (const auto& [id, strategies] : request.strategies_by_compressor)
+    check_replayable(request, strategies);
   std::vector<LoadedWorkload> workloads;
-  const auto dtype = overrides.grad_dtype ? std::optional(config.grad_dtype) : std::nullopt;
-  for (const WorkloadConfig& workload : config.workloads) {
-    check_arithmetic(config, workload);
-    workloads.push_back(load_workload(workload, config.compute.accelerator, dtype));
+  const bool has_real_layers = compute_mode_of(request) == ComputeMode::kGemm;
+  for (const WorkloadConfig& workload : request.workloads) {
+    check_arithmetic(request, workload);
+    workloads.push_back(load_workload(workload, accelerator_of(request), request.grad_dtype));
     if (workload.comm_ratio)
-      workloads.back().ratio = RatioFit{*workload.comm_ratio, config.compute.mode == "gemm"};
+      workloads.back().ratio = RatioFit{*workload.comm_ratio, has_real_layers};
   }
-  config.grad_dtype = common_dtype(config, workloads);
-  const std::string where = config.source.string();
-  config.compressors =
-      compressors_for(config.grad_dtype, config.compressors, overrides.all_compressors, where);
-  for (const LoadedWorkload& loaded : workloads) check_workload(config, loaded);
-  check_distinct(config, workloads);
-  const auto compressors = overrides.compressors ? config.compressors : std::vector<ChoiceConfig>{};
-  config.compressors.clear();
-  std::set<std::string> labels;
+  const DType dtype = common_dtype(request, workloads);
+  const std::string where = request.source.string();
+  const auto compressors =
+      compressors_for(dtype, request.compressors, request.all_compressors, where);
+  check_distinct(request, workloads);
   for (LoadedWorkload& loaded : workloads) {
     Profile whole = loaded.profile;
     whole.tensors = times_of(loaded.workload).tensors;
-    loaded.cases = cases_of(whole, config.strategies, compressors);
-    for (const auto& [id, strategies] : config.strategies_by_compressor)
+    loaded.cases = cases_of(whole, request.strategies, compressors);
+    for (const auto& [id, strategies] : request.strategies_by_compressor)
       loaded.strategies_by_compressor[id] = cases_of(whole, strategies, compressors).strategies;
-    if (is_gpu(config.device)) {
+    if (is_gpu(device_of(request))) {
       use_nccl_defaults(loaded.cases->strategies);
       for (auto& [id, strategies] : loaded.strategies_by_compressor) use_nccl_defaults(strategies);
     }
-    if (overrides.all_strategies) keep_plannable(*loaded.cases, whole);
-    loaded.cases->compressors =
-        compressors_for(config.grad_dtype, loaded.cases->compressors, false, where);
+    if (request.all_strategies) keep_plannable(*loaded.cases, whole);
+    loaded.cases->compressors = compressors_for(dtype, loaded.cases->compressors, false, where);
     for (const ChoiceConfig& strategy : loaded.cases->strategies) {
       (void)resolve(make_strategy(strategy.id)->options(), strategy.options);  // throws early
     }
-    for (const ChoiceConfig& compressor : loaded.cases->compressors) {
-      if (labels.insert(label_of(compressor)).second) config.compressors.push_back(compressor);
+  }
+  return request.ratio_rule.of_compressed ? one_for_each_compressor(workloads) : workloads;
+}
+
+WorkloadFacts workload_facts(const std::vector<LoadedWorkload>& workloads) {
+  WorkloadFacts facts{.grad_dtype = workloads.front().workload.grad_dtype};
+  std::set<std::string> labels;
+  for (const LoadedWorkload& loaded : workloads) {
+    for (const ChoiceConfig& compressor : loaded.cases.value().compressors) {
+      if (labels.insert(label_of(compressor)).second) facts.compressors.push_back(compressor);
     }
   }
-  // `--compressor` may have replaced a compressor, and the stored config must be valid.
-  std::erase_if(config.strategies_by_compressor, [&](const auto& pair) {
-    return std::ranges::count(config.compressors, pair.first, &ChoiceConfig::id) == 0;
-  });
-  return config.ratio_rule.of_compressed ? one_for_each_compressor(workloads) : workloads;
+  return facts;
 }
 
 const std::vector<ChoiceConfig>& compressors_of(const RunConfig& config,
@@ -290,7 +289,7 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
   }
   notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
   if (loaded.workload.measured_on_cpu && !loaded.ratio && is_gpu(config.device) &&
-      config.compute.mode == "timed") {
+      config.compute.mode == ComputeMode::kTimed) {
     notes.emplace_back(
         "its layer times were measured on a CPU, so they hide more communication than a GPU's: "
         "export it on a GPU, or with --shapes");
@@ -308,7 +307,7 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
   if (loaded.profile.update != CostModel()) {
     notes.emplace_back("`update` counts in plans and predictions, but no update is replayed");
   }
-  if (loaded.has_copy_costs() && config.buffers != "copy") {
+  if (loaded.has_copy_costs() && config.buffers != BufferMode::kCopy) {
     notes.emplace_back(
         "`pack` and `unpack` count in plans and predictions, but are replayed only with `buffers: "
         "copy`");
@@ -322,7 +321,8 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
 void check_budget(const RunConfig& config, const Workload& workload) {
   const Nanoseconds iteration =
       config.accumulation * (workload.forward_ns + workload.backward_ns());
-  if (config.compute.mode == "timed" && config.budget_ns > 0 && iteration > config.budget_ns) {
+  if (config.compute.mode == ComputeMode::kTimed && config.budget_ns > 0 &&
+      iteration > config.budget_ns) {
     throw InputError(
         fmt::format("{}: one iteration of workload '{}' takes {}, more than the budget of {}: "
                     "raise `budget`, or "

@@ -3,7 +3,7 @@
 // that they can be replayed. It uses no ranks, devices or clocks.
 #pragma once
 
-#include "bench/config/run_config.hpp"
+#include "bench/config/resolve_config.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/strategy_command.hpp"
@@ -64,23 +64,14 @@ struct LoadedWorkload {
                                            const std::string& accelerator,
                                            std::optional<DType> grad_dtype = {});
 
-/// Records which settings the config or the command line gave explicitly. These override the
-/// workloads' files.
-struct ExplicitSettings {
-  bool compressors = false;
-  bool all_compressors = false;  ///< "all": every compressor that suits the gradient dtype
-  bool grad_dtype = false;
-  bool all_strategies = false;  ///< "all": every strategy whose costs a profile contains
-};
+/// Loads all workloads, each with its strategies and compressors. Unless the request names
+/// compressors, each profile uses its own. Unless it names a dtype, all must have the same one.
+/// Throws InputError for an invalid model, profile or accelerator, for strategies that cannot be
+/// replayed, and for two workloads with the same name and batch size.
+[[nodiscard]] std::vector<LoadedWorkload> load_workloads(const RunRequest& request);
 
-/// Loads all workloads and updates `config` to match. Without explicit compressors, each profile
-/// uses its own, and `config.compressors` becomes the union over all workloads. Without an explicit
-/// dtype, all workloads must have the same one, and it becomes the config's.
-/// Throws InputError for an invalid model, profile or accelerator, for strategies and profiles that
-/// cannot be replayed, for a compressor whose costs a profile lacks, for two workloads with the
-/// same name and batch size, and for `compute: gemm` with a workload that has no layer shapes.
-[[nodiscard]] std::vector<LoadedWorkload> load_workloads(RunConfig& config,
-                                                         const ExplicitSettings& overrides);
+/// Returns what the result of load_workloads() adds to the config.
+[[nodiscard]] WorkloadFacts workload_facts(const std::vector<LoadedWorkload>& workloads);
 
 /// These return what a run measures of a workload. The references point into the first two
 /// arguments.
@@ -95,8 +86,8 @@ struct ExplicitSettings {
 [[nodiscard]] std::vector<std::string> notes_on(const RunConfig& config,
                                                 const LoadedWorkload& loaded);
 
-/// Throws InputError if this workload cannot run with the config. load_workloads() calls this for
-/// each workload.
+/// Throws InputError if this workload cannot run with the config, such as for a compressor whose
+/// costs its profile lacks, or for real GEMMs without layer shapes.
 void check_workload(const RunConfig& config, const LoadedWorkload& workload);
 
 /// Throws InputError if one iteration of simulated layers takes longer than the budget. With a

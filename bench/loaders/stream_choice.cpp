@@ -9,7 +9,8 @@
 namespace mergewise {
 
 StreamChoice::StreamChoice(const RunConfig& config)
-    : follows_frameworks_(is_gpu(config.device) && config.compute.priority == "own") {}
+    : follows_frameworks_(is_gpu(config.device) &&
+                          config.compute.priority == StreamPriority::kOwn) {}
 
 CommunicationStream StreamChoice::of(std::string_view strategy) const {
   const bool is_raised = follows_frameworks_ && has_high_priority_stream(strategy);

@@ -15,14 +15,15 @@ namespace {
 
 std::string device_context(const RunSettings& settings, const nlohmann::json& environment) {
   const bool is_virtual = !fact(environment, "/gpu/virtual_clock").is_null();
-  return fmt::format("{}, {}, {}{}", settings.config.device,
+  return fmt::format("{}, {}, {}{}", name_of(settings.config.device),
                      fact_text(environment, settings.on_gpus() ? "/gpu/name" : "/processor/model"),
-                     settings.config.collective, is_virtual ? ", virtual clock" : "");
+                     collective_library(settings.config.device),
+                     is_virtual ? ", virtual clock" : "");
 }
 
 std::string compute_context(const RunSettings& settings) {
   const RunConfig::Compute& compute = settings.config.compute;
-  if (settings.real_compute) return "real GEMMs in " + compute.precision;
+  if (settings.real_compute) return fmt::format("real GEMMs in {}", name_of(compute.precision));
   const std::string gpu = std::filesystem::path(compute.accelerator).stem();
   return fmt::format("simulated layers ({}){}", gpu,
                      compute.simulated_compressors ? " and compressors" : "");

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Says in one line whether the compute and the link of a run were real, simulated or emulated."""
 
+from pathlib import PurePosixPath
+
 from mergewise_report import metrics
 from mergewise_report.results import Result
 
@@ -26,6 +28,16 @@ def line(result: Result) -> str:
     return " ".join(filter(None, (_real_parts(result), *sentences)))
 
 
+def _simulated_layers(result: Result) -> str:
+    """Model files and profiles have their own times, and only a `model` gets those of a GPU."""
+    compute, jobs = result.config.get("compute"), result.config.get("workloads")
+    gpu = compute.get("accelerator") if isinstance(compute, dict) else None
+    is_modeled = isinstance(jobs, list) and any(isinstance(job, dict) and "model" in job for job in jobs)
+    if not is_modeled or not isinstance(gpu, str):
+        return "simulated (the layers only wait)"
+    return f"simulated (the layers only wait for the {PurePosixPath(gpu).stem.upper()}'s times)"
+
+
 def _real_parts(result: Result) -> str:
     cases = [case for case in result.cases if metrics.is_timed(case)]
     if result.simulated or not cases:
@@ -44,5 +56,5 @@ def _real_parts(result: Result) -> str:
         low, high = f"{min(factors):,.2f}", f"{max(factors):,.2f}"
         link += f", and slowed {low if low == high else f'{low} to {high}'} times"
         link += " in some jobs" * (len(factors) < len(cases))
-    layers = "real GEMMs" if has_real_compute(result) else "simulated (the layers only wait)"
+    layers = "real GEMMs" if has_real_compute(result) else _simulated_layers(result)
     return f"Compute: {layers}.{' Compressors: simulated.' * has_simulated_compressors(result)} Link: {link}."

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A run pairs strategies with compressors, names its winners, and spends a small budget on whole models."""
 
+import html
 import json
 import re
 from pathlib import Path
@@ -87,6 +88,13 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
 def test_one_rank_behind_an_emulated_link_is_not_ranked(program: Any, make_config: Any, tmp_path: Path) -> None:
     done = program.run("run", make_config(ranks=[1], link={"a_us": 100, "gbps": 1}), "--out", tmp_path)
     assert "Link: none" in done.stdout and "hidden" not in done.stdout and result_of(tmp_path)["conclusion"] == []
+
+
+def test_the_screen_and_the_page_name_the_gpu_whose_times_the_layers_wait_for(program: Any, tmp_path: Path) -> None:
+    job = ("--model", "resnet18", "--batch", 1, "--gpu", "a100", "--strategy", "single", "--samples", 1)
+    done = program.run("run", *job, "--ranks", 1, "--out", tmp_path, COLUMNS="300")
+    line = "Compute: simulated (the layers only wait for the A100's times)."
+    assert line in done.stdout and line in html.unescape(page_of(tmp_path / "result.json")), done.stderr
 
 
 def test_real_gemms_are_planned_with_costs_beside_compute_and_share_their_rounds(

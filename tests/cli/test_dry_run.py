@@ -105,7 +105,7 @@ def test_cluster_has_five_models_on_all_gpus_within_minutes(program):
         "gpt2",
     ]
     assert [group.get("requested_comm_ratio") for group in found["groups"]] == [1.5] * 12 + [None] * 15
-    assert found["config"]["compute"].items() >= {"precision": "mixed", "priority": "own"}.items()
+    assert found["config"]["compute"].items() >= {"precision": "bf16", "priority": "own"}.items()
     on_cpus = dry(program, "cluster", "--device", "cpu", "--compressor", "none")
     assert on_cpus["config"]["compute"]["precision"] == "fp32"
     assert (found["config"]["device"], found["config"]["ranks"], found["cases"]) == ("cuda", [16], 216)

@@ -156,7 +156,9 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
         "link.follows_batch": "`false`",
         "ratio_of": "`uncompressed`",
         **found,
-    }  # A result omits these defaults.
+        "ranks": "`all`",
+    }  # A result omits the first of these defaults, and has numbers for the last.
+    assert found["ranks"] == "`[2]`"
 
 
 def test_the_defaults_of_nccl_change_nothing(refusal: Refusal) -> None:

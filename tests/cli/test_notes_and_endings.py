@@ -26,18 +26,15 @@ def test_a_config_without_ranks_takes_all_of_a_launcher(program: Any, make_confi
     words = ("run", config, "-o", tmp_path, "--world-size", 3, "--rendezvous", f"file:{tmp_path / 'meet'}")
     ranks = [program.start(*words, "--rank", rank) for rank in range(3)]
     endings = [end(rank, 120) for rank in ranks]
-    assert [code for code, _ in endings] == [0] * 3 and "has no `ranks`" not in endings[0][1]
+    assert [code for code, _ in endings] == [0] * 3
     assert [case["ranks"] for case in result_of(tmp_path)["cases"]] == [3]
 
 
-@pytest.mark.parametrize("flags", [["--dry-run"], []], ids=["dry run", "run"])
-def test_alone_it_gets_one_rank_and_says_so_first(
-    program: Any, make_config: Any, tmp_path: Path, flags: list[str]
-) -> None:
+def test_alone_it_gets_two_ranks_and_its_link(program: Any, make_config: Any, tmp_path: Path) -> None:
     config = without_ranks(make_config(strategies=["single"], iterations=FEW, link={"a_us": 500, "gbps": 2}))
-    done = program.run("run", config, "-o", tmp_path, *flags)
-    assert done.returncode == 0 and "the config has no `ranks`" in done.stderr.splitlines()[0]
-    assert "has no `ranks`" not in program.run("run", config, "--ranks", 2, "--dry-run").stderr
+    (case,) = program.json("run", config, "-o", tmp_path, "--json")["cases"]
+    assert (case["ranks"], case["link"]["gbps"]) == (2, 2)
+    assert [case["ranks"] for case in program.json("simulate", config, "--json")["cases"]] == [2]
 
 
 @pytest.mark.parametrize(

@@ -336,7 +336,7 @@ def test_ranks_on_the_command_line_beat_a_single_number(program, make_config, tm
     done = program.run("run", make_config(ranks=named, strategies=["single"]), "--ranks", given, "--out", tmp_path)
     assert done.returncode == 0, done.stderr
     assert [case["ranks"] for case in result_of(tmp_path)["cases"]] == measured
-    assert done.stderr.count("--ranks overrides the config") == (named != measured)
+    assert "--ranks" not in done.stderr
 
 
 @pytest.mark.parametrize("ranks", [1, 2])

@@ -47,6 +47,12 @@ def test_one_config_serves_both_commands(program, make_config, ids, tmp_path):
     ]
 
 
+def test_a_built_in_config_gets_no_note_on_keys_that_nobody_typed(program):
+    for command in (["run", "--dry-run"], ["simulate"]):
+        done = program.run(*command, "suite", "--model", "resnet18", "--strategy", "ddp")
+        assert done.returncode == 0 and "ignoring the keys" not in done.stderr
+
+
 def test_all_stands_beside_other_strategies(program, make_config, ids):
     config = make_config(strategies=[{"ddp": {"cap_bytes": 1000}}, "ALL", "wfbp"], **OF_SIMULATE)
     assert [case["strategy"] for case in simulated(program, config)["cases"]] == [

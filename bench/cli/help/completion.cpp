@@ -2,7 +2,7 @@
 #include "bench/cli/help/completion.hpp"
 
 #include "bench/cli/help/option_info.hpp"
-#include "bench/core/nvtx_levels.hpp"
+#include "bench/core/run_modes.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/vocabulary.hpp"
@@ -95,7 +95,7 @@ std::vector<std::string> known_values(const CLI::App& command, const CLI::Option
   if (name == "CONFIG") return config_ids(command.get_name());
   if (name == "COMMAND") return subcommand_names(*command.get_parent());
   if (option.get_name() == "--variants") return cost_variant_names();
-  if (option.get_name() == "--nvtx") return nvtx_levels();
+  if (option.get_name() == "--nvtx") return mode_names<RangeLevel>();
   std::vector<std::string> values = choices_in(option.get_type_name());
   if (name == "PAPER") (values = paper_ids()).emplace_back("all");
   if (name == "COMPRESSOR") {

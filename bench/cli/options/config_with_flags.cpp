@@ -149,7 +149,7 @@ SimulateConfig config_with_flags(const std::string& name, const JobFlags& flags,
     use_strategies_by_compressor(config, words);
     also_read = {"strategies_by_compressor"};
   }
-  if (!config.ranks_clusters)
+  if (!config.ranks_clusters && !found.is_shipped)
     print_notes(ignored_key_notes(ConfigReader::kSimulate, root, also_read));
   use_ratios_in_config(config.workloads, ratios, root);
   if (config.ranks_clusters && ratios.empty()) config.workloads = without_ratios(config.workloads);

@@ -2,6 +2,7 @@
 // Defines the option `--device` of the measuring commands, and the note about GPUs that stay idle.
 #pragma once
 
+#include "bench/core/device_kind.hpp"
 #include "bench/distributed/control/rank.hpp"
 
 #include <string>
@@ -15,10 +16,10 @@ namespace mergewise {
 void add_device_option(CLI::App& command, std::string& device, const std::string& help);
 
 /// Throws InputError if `link`, the value of --link, was given together with GPUs.
-void check_link_suits_device(const std::string& device, const std::string& link);
+void check_link_suits_device(DeviceKind device, const std::string& link);
 
-/// Prints one note for the whole job if `device` is "cpu" although this build could use a GPU of
+/// Prints one note for the whole job if `device` is the CPU although this build could use a GPU of
 /// this host. It forks, so call it before any thread starts.
-void note_unused_gpus(const std::string& device, const RankIdentity& identity);
+void note_unused_gpus(DeviceKind device, const RankIdentity& identity);
 
 }  // namespace mergewise

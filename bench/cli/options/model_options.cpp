@@ -12,7 +12,6 @@
 #include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/data_directory.hpp"
-#include "bench/loaders/device_rules.hpp"
 #include "workloads/model.hpp"
 #include "workloads/workload.hpp"
 
@@ -246,23 +245,24 @@ bool have_layer_shapes(const std::vector<WorkloadConfig>& workloads) {
   });
 }
 
-RunConfig measuring_config(const ModelOptions& arguments, std::vector<WorkloadConfig> workloads,
-                           const std::string& device, const std::string& link) {
+RunRequest measuring_request(const ModelOptions& arguments, std::vector<WorkloadConfig> workloads,
+                             DeviceKind device, const std::string& link) {
   check_link_suits_device(device, link);
-  RunConfig config;
-  config.workloads = std::move(workloads);
-  config.device = device;
-  for (const DeviceRules& rules : device_rules()) {
-    if (device == rules.id) config.collective = rules.collective;
-  }
-  config.accumulation = std::max(arguments.accumulation, 1);
-  if (const auto emulated = parse_link(link)) config.link = {emulated->a_us, emulated->gbps};
+  RunRequest request;
+  request.source = "command line";
+  request.has_layer_shapes = have_layer_shapes(workloads);
+  request.workloads = std::move(workloads);
+  request.device = device;
+  request.mode_on_cpus = ComputeMode::kGemm;
+  request.accumulation = std::max(arguments.accumulation, 1);
+  request.grad_dtype = arguments.grad_dtype;
+  if (const auto emulated = parse_link(link)) request.link = {emulated->a_us, emulated->gbps};
   if (!arguments.accelerator.empty()) {
-    config.compute.accelerator = arguments.accelerator;
-  } else if (have_layer_shapes(config.workloads)) {
-    config.compute.mode = "gemm";
+    request.compute.accelerator = arguments.accelerator;
+  } else if (!arguments.arithmetic.empty()) {
+    request.flags.arithmetic = mode_from<Precision>(arguments.arithmetic, "arithmetic");
   }
-  return config;
+  return request;
 }
 
 std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,

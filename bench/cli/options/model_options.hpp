@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/config/memory_config.hpp"
-#include "bench/config/run_config.hpp"
+#include "bench/config/run_request.hpp"
 #include "bench/loaders/model_flags.hpp"
 
 #include <cstdint>
@@ -77,11 +77,10 @@ using WorkloadMaker =
 /// Returns whether all have the shapes of their layers, which real GEMMs need.
 [[nodiscard]] bool have_layer_shapes(const std::vector<WorkloadConfig>& workloads);
 
-/// Returns a config that measures the workloads, without strategies. They run real GEMMs if they
-/// have layer shapes and no GPU was named.
-[[nodiscard]] RunConfig measuring_config(const ModelOptions& arguments,
-                                         std::vector<WorkloadConfig> workloads,
-                                         const std::string& device, const std::string& link);
+/// Returns the request to measure the workloads that flags describe, without strategies.
+[[nodiscard]] RunRequest measuring_request(const ModelOptions& arguments,
+                                           std::vector<WorkloadConfig> workloads, DeviceKind device,
+                                           const std::string& link);
 
 /// Both compare only the model, and not its batch or its other values.
 [[nodiscard]] bool has_same_model(const WorkloadConfig& job, const WorkloadConfig& other);

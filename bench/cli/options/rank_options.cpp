@@ -128,7 +128,7 @@ Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& ide
 }
 
 NetworkOptions network_of(const RankArguments& arguments, Nanoseconds timeout_ns,
-                          const std::string& device) {
+                          DeviceKind device) {
   if (!arguments.timeout.empty()) timeout_ns = parse_duration(arguments.timeout);
   NetworkOptions network{arguments.interface, arguments.address, timeout_ns};
   if (network.address.size() > 2 && network.address.starts_with('[') &&

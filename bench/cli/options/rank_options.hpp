@@ -4,6 +4,7 @@
 #pragma once
 
 #include "bench/config/config_keys.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/distributed/control/rank.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 
@@ -42,9 +43,9 @@ void add_rank_options(CLI::App& command, RankArguments& arguments, const std::st
 [[nodiscard]] Rendezvous rendezvous_of(const RankArguments& arguments, const RankIdentity& identity,
                                        const ConfigFingerprint& fingerprint = {});
 /// Returns the network options. `timeout_ns` applies unless --timeout was given. GLOO_SOCKET_IFNAME
-/// counts only if `device` is "cpu".
+/// counts only on CPUs.
 [[nodiscard]] NetworkOptions network_of(const RankArguments& arguments, Nanoseconds timeout_ns,
-                                        const std::string& device);
+                                        DeviceKind device);
 
 /// Prepares this process to work as a rank. It installs the handlers for stop signals, and makes a
 /// local rank exit with its parent. Returns true for a local rank.

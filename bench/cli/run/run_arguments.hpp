@@ -35,6 +35,7 @@ struct RunArguments {
   bool resume = false;
   bool dry_run = false;
   bool verbose = false;
+  bool uses_limits = true;  ///< whether the config's budget and limits of the samples apply
 };
 
 struct ResolvedRun {

@@ -48,13 +48,11 @@ std::string default_batch_note(const RunArguments& arguments, const RunConfig& c
 
 }  // namespace
 
-std::vector<std::string> one_rank_notes(const RunArguments& arguments, const RunSource& source) {
-  const RunConfig& config = source.config;
+std::vector<std::string> one_rank_notes(const RunRequest& request, const RunConfig& config) {
   if (std::ranges::max(config.ranks) > 1 || emulates_ranks(config)) return {};
-  const std::string text = one_rank_text(device_kind(config.device));
-  if (source.takes_all_ranks || is_gpu(arguments.device)) return {text};
-  if (!source.lacks_ranks || arguments.rank.ranks) return {};
-  return {"the config has no `ranks`, so it gets one; " + text};
+  const bool takes_all =
+      !request.ranks || request.ranks->is_all() || request.flags.device == DeviceKind::kCuda;
+  return takes_all ? std::vector{one_rank_text(config.device)} : std::vector<std::string>();
 }
 
 std::vector<std::string> unusual_case_notes(const RunArguments& arguments, const RunConfig& config,

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "bench/cli/run/run_arguments.hpp"
-#include "bench/cli/run/run_source.hpp"
+#include "bench/config/run_request.hpp"
 
 #include <string>
 #include <vector>
@@ -11,9 +11,9 @@
 namespace mergewise {
 
 /// Returns a note if the run sends nothing, although nobody asked for one rank. The result says so
-/// too, but only after the whole run. The device and the ranks must be settled.
-[[nodiscard]] std::vector<std::string> one_rank_notes(const RunArguments& arguments,
-                                                      const RunSource& source);
+/// too, but only after the whole run.
+[[nodiscard]] std::vector<std::string> one_rank_notes(const RunRequest& request,
+                                                      const RunConfig& config);
 
 /// Returns notes on a strategy that lacks its compressor, and on a batch that is too small.
 [[nodiscard]] std::vector<std::string> unusual_case_notes(

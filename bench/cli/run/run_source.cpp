@@ -7,16 +7,16 @@
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
 #include "bench/cli/options/strategy_selection.hpp"
+#include "bench/config/choices.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
+#include "bench/config/resolve_config.hpp"
 #include "bench/core/device_kind.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
 #include "bench/measure/repeat/added_strategies.hpp"
-#include "bench/runtime/nvtx/nvtx.hpp"
 #include "bench/runtime/nvtx/ranges.hpp"
 #include "bench/tools/advice/stored/stored_result.hpp"
 
@@ -35,7 +35,7 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
   StoredRun stored = load_stored_run(file);
   if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
       !arguments.ratios.empty() ||
-      (!arguments.device.empty() && arguments.device != stored.config.device)) {
+      (!arguments.device.empty() && device_kind(arguments.device) != stored.config.device)) {
     throw InputError(
         fmt::format("{} is repeated as it was measured: leave out --compressor, "
                     "--comm-ratio, --link, --device and --grad-dtype, or run its config",
@@ -51,7 +51,7 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
   }
   add_strategies(stored, strategies_named(selection_of(arguments).built_in_names(), vocabulary()),
                  names_all(arguments.strategies));
-  RunSource source{.config = stored.config, .notes = stored.notes, .takes_all_ranks = false};
+  RunSource source{.request = request_to_repeat(stored.config), .notes = stored.notes};
   source.owner = owner_of_stored(stored.config.name);
   source.stored = std::move(stored);
   return source;
@@ -69,23 +69,27 @@ void use_models(const RunArguments& arguments, RunSource& source) {
         "`compute.precision` in the config");
   const std::vector<WorkloadConfig> models = workloads_of(flags, arguments.lists);
   if (models.empty()) return;
-  RunConfig& config = source.config;
-  std::ranges::move(replace_models(config.workloads, models, !arguments.lists.batches.empty()),
+  RunRequest& request = source.request;
+  std::ranges::move(replace_models(request.workloads, models, !arguments.lists.batches.empty()),
                     std::back_inserter(source.notes));
-  config.name = name_with_models(config.name, model_words(arguments));
+  request.name = name_with_models(request.name, model_words(arguments));
   source.owner = JobOwner::kUser;
-  if (flags.accumulation > 0) config.accumulation = flags.accumulation;
+  if (flags.accumulation > 0) request.accumulation = flags.accumulation;
   if (!flags.accelerator.empty()) {
-    config.compute.accelerator = flags.accelerator;
-    config.compute_on_gpus.reset();
-    source.names_compute = true;
-  } else if (config.compute.mode == "gemm" && !have_layer_shapes(models)) {
+    request.compute.accelerator = flags.accelerator;
+    request.compute_on_gpus.reset();
+  } else if (request.compute.mode == ComputeMode::kGemm && !have_layer_shapes(models)) {
     source.notes.emplace_back("the layers are simulated, because a model has no shapes of them");
   } else {
     return;
   }
-  config.compute.mode = "timed";
-  config.compute.precision = RunConfig::Compute().precision;
+  request.compute.mode = ComputeMode::kTimed;
+  request.compute.precision.reset();
+}
+
+void use_rank_flags(const RankArguments& arguments, RunFlags& flags) {
+  flags.ranks = arguments.ranks;
+  flags.swept_ranks = arguments.swept;
 }
 
 RunSource from_file(const RunArguments& arguments) {
@@ -93,28 +97,29 @@ RunSource from_file(const RunArguments& arguments) {
   if (const auto result = as_result_file(found.file)) return from_result(arguments, *result);
   const Node root = parse_file(found.file, kConfigLimits);
   const auto compute = root.find("compute");
-  RunSource source{run_config_from(root, found.file, vocabulary()),
-                   found.notes,
-                   {root.find("compressors").has_value(), false,
-                    root.find("grad_dtype").has_value(), names_all_strategies(root)},
-                   names_all_ranks(root),
-                   compute || root.find("compute_on_gpus"),
-                   compute && compute->find("precision")};
-  source.names_nvtx = root.find("nvtx").has_value();
-  if (found.is_shipped) source.owner = JobOwner::kMergewise;
-  std::ranges::move(ignored_key_notes(ConfigReader::kRun, root), std::back_inserter(source.notes));
+  RunSource source{.request = run_request_from(root, found.file, vocabulary()),
+                   .notes = found.notes};
+  RunRequest& request = source.request;
+  if (!arguments.device.empty()) request.flags.device = device_kind(arguments.device);
+  use_rank_flags(arguments.rank, request.flags);
+  if (found.is_shipped) {
+    source.owner = JobOwner::kMergewise;
+  } else {
+    std::ranges::move(ignored_key_notes(ConfigReader::kRun, root),
+                      std::back_inserter(source.notes));
+  }
   // The config keeps only the id of the GPU whose layer times stand in.
   const auto gpu = compute ? compute->find("accelerator") : std::nullopt;
   if (gpu && arguments.model.accelerator.empty())
     std::ranges::move(gpu_name_notes(gpu->text(), false), std::back_inserter(source.notes));
   if (const auto link = parse_link(arguments.link)) {
-    check_link_suits_device(arguments.device.empty() ? source.config.device : arguments.device,
-                            arguments.link);
-    source.config.link = {link->a_us, link->gbps};
+    check_link_suits_device(device_of(request), arguments.link);
+    request.link = {link->a_us, link->gbps};
   }
-  source.lacks_ranks = !root.find("ranks") && !emulates_ranks(source.config);
-  use_ratios_in_config(source.config.workloads, arguments.ratios, root);
+  use_ratios_in_config(request.workloads, arguments.ratios, root);
   use_models(arguments, source);
+  // No default on CPUs depends on the shapes, so model files are read only once there.
+  if (is_gpu(device_of(request))) request.has_layer_shapes = have_layer_shapes(request.workloads);
   return source;
 }
 
@@ -124,62 +129,53 @@ RunSource from_flags(const RunArguments& arguments) {
     throw InputError(
         "CONFIG is required, or else a model, as in --model resnet50 --batch 32 --ranks 2");
   workloads = with_ratios(workloads, arguments.ratios, !arguments.lists.batches.empty());
-  RunConfig config =
-      measuring_config(arguments.model, std::move(workloads),
-                       arguments.device.empty() ? "cpu" : arguments.device, arguments.link);
-  config.name = name_with_models("", model_words(arguments));
-  config.source = "command line";
-  config.strategies = strategies_named({"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal",
-                                        "robust", "priority", "deferred_gather"},
-                                       vocabulary());
-  config.iterations.max = 40;
-  config.budget_ns = parse_duration("15m");
-  if (is_gpu(config.device) && config.compute.mode == "gemm")
-    config.compute.precision =
-        arguments.model.arithmetic.empty() ? "mixed" : arguments.model.arithmetic;
-  return {config};
+  RunRequest request = measuring_request(arguments.model, std::move(workloads),
+                                         device_kind(arguments.device), arguments.link);
+  request.name = name_with_models("", model_words(arguments));
+  request.strategies = strategies_named({"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal",
+                                         "robust", "priority", "deferred_gather"},
+                                        vocabulary());
+  request.iterations.max = 40;
+  request.budget_ns = parse_duration("15m");
+  use_rank_flags(arguments.rank, request.flags);
+  return {.request = std::move(request)};
 }
 
 void choose_strategies(const RunArguments& arguments, RunSource& source) {
-  RunConfig& config = source.config;
+  RunRequest& request = source.request;
   StrategySelection selection = selection_of(arguments);
   if (source.stored) selection.names.clear();  // They were added to the result's.
-  if (selection.narrows()) source.named.all_strategies = names_all(selection.names);
-  select_strategies(selection, vocabulary(), config.strategies, config.strategies_by_compressor);
+  if (selection.narrows()) request.all_strategies = names_all(selection.names);
+  select_strategies(selection, vocabulary(), request.strategies, request.strategies_by_compressor);
   std::ranges::move(notes_on_options(arguments.options), std::back_inserter(source.notes));
 }
 
-void choose_ranges(const RunArguments& arguments, RunSource& source) {
-  RunConfig& config = source.config;
-  if (!arguments.nvtx.empty()) config.nvtx = arguments.nvtx;
-  const bool is_chosen = source.names_nvtx || !arguments.nvtx.empty() || config.nvtx != "off";
-  config.is_profiled = !is_chosen && nvtx::built_in() && is_under_nsight_systems();
+void choose_limits(const RunArguments& arguments, RunRequest& request) {
+  if (arguments.samples) {
+    request.iterations.max = *arguments.samples;
+    request.iterations.block = std::min(request.iterations.block, *arguments.samples);
+  }
+  if (!arguments.budget.empty()) request.budget_ns = parse_duration(arguments.budget);
+  if (!arguments.rank.timeout.empty()) request.deadline_ns = parse_duration(arguments.rank.timeout);
+  if (arguments.uses_limits) return;
+  request.budget_ns = 0;
+  request.iterations = {.block = request.iterations.block};
 }
 
 }  // namespace
 
 RunSource source_of(const RunArguments& arguments) {
   RunSource source = arguments.config.empty() ? from_flags(arguments) : from_file(arguments);
-  RunConfig& config = source.config;
-  source.named.compressors = source.named.compressors || !arguments.compressors.empty();
-  source.named.all_compressors = names_all(arguments.compressors);
-  source.named.grad_dtype = source.named.grad_dtype || arguments.model.grad_dtype;
+  RunRequest& request = source.request;
   choose_strategies(arguments, source);
-  if (arguments.samples) {
-    config.iterations.max = *arguments.samples;
-    config.iterations.block = std::min(config.iterations.block, *arguments.samples);
-  }
-  if (!arguments.rank.swept.empty()) {
-    config.ranks = arguments.rank.swept;
-    source.takes_all_ranks = source.lacks_ranks = false;
-  }
-  if (!arguments.budget.empty()) config.budget_ns = parse_duration(arguments.budget);
+  choose_limits(arguments, request);
   if (!arguments.compressors.empty())
-    config.compressors = parse_compressors(arguments.compressors, config.compressors);
-  if (arguments.model.grad_dtype) config.grad_dtype = *arguments.model.grad_dtype;
-  choose_ranges(arguments, source);
-  check_case_count(config);
-  (void)range_level(config.nvtx);  // throws here, before any rank is started
+    request.compressors = parse_compressors(arguments.compressors, request.compressors);
+  request.all_compressors = names_all(arguments.compressors);
+  if (arguments.model.grad_dtype) request.grad_dtype = arguments.model.grad_dtype;
+  if (!arguments.nvtx.empty()) request.nvtx = mode_from<RangeLevel>(arguments.nvtx, "NVTX level");
+  check_case_count(request);
+  if (request.nvtx) check_ranges_built_in(*request.nvtx);
   return source;
 }
 

@@ -2,6 +2,7 @@
 // Chooses which ranks take part in a benchmark case that needs fewer ranks than were started.
 #pragma once
 
+#include "bench/core/run_modes.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 
 #include <cstdint>
@@ -10,11 +11,6 @@
 #include <vector>
 
 namespace mergewise {
-
-enum class Placement {
-  kSpread,  ///< takes ranks from the hosts round-robin
-  kPacked,  ///< fills one host before it begins the next
-};
 
 /// Returns all ranks: first the `count` chosen ones, then the rest. Both parts keep the launcher's
 /// order, so that ring neighbours stay on one host, and rank 0 is always first. `hosts[r]` must be

@@ -114,14 +114,15 @@ class CandidateList final : public PlanEvaluator {
 Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
   constexpr double kTimerNoise = 0.002;
   constexpr double kRealNoise = 0.015;
-  if (config.search != "replay") return 0;
+  if (config.search != SearchMode::kReplay) return 0;
   const TimeModel model(as_replayed(set.costs.profile));
   Nanoseconds total = 0;
   for (const PlannedStrategy& own : set.strategies) {
     if (!own.given_options) continue;
     const auto strategy = make_strategy(own.strategy);
     if (!strategy->searches()) continue;
-    CandidateList candidates(model, config.compute.mode == "gemm" ? kRealNoise : kTimerNoise);
+    CandidateList candidates(model,
+                             config.compute.mode == ComputeMode::kGemm ? kRealNoise : kTimerNoise);
     static_cast<void>(strategy->search(model, *own.given_options, candidates));
     const std::vector<std::size_t> one_bucket{model.tensor_count()};
     total += search_time(predict_iteration(model, one_bucket), candidates.times(),
@@ -264,7 +265,7 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
       "Device: {}; collective library: {}\n\n{}\n{}Cases:        {}\n"
       "Memory:       at least {} {}\nLongest time: {}\nWill fit:     {}\n"
       "{} Nothing was started{}.\n",
-      settings.config.device, gpu ? "NCCL" : "Gloo",
+      name_of(settings.config.device), gpu ? "NCCL" : "Gloo",
       format_table({"workload", "compressor", "strategies", "ranks", "cases", "memory"}, rows, 3),
       skipped, run.cases, human_bytes(run.memory),
       gpu ? "on each rank's GPU, plus that of CUDA and NCCL" : "for each rank",

@@ -142,7 +142,8 @@ void check_config_has_cases(const nlohmann::json& document, const std::vector<st
   }
   const nlohmann::json& named = document.at("config").at("workloads");
   // Real GEMMs load the model that the config names, and compare its tensors with the stored ones.
-  const bool checks_sources = setup.contains("workloads") && run.config.compute.mode != "gemm";
+  const bool checks_sources =
+      setup.contains("workloads") && run.config.compute.mode != ComputeMode::kGemm;
   for (std::size_t i = 0; i < entries.size(); ++i) {
     const WorkloadConfig& entry = run.config.workloads[entries[i]];
     const bool is_same_model =

@@ -45,6 +45,9 @@ RunConfig stored_config(const json& document, const std::filesystem::path& file)
   plain["strategies"] = "all";
   plain.erase("strategies_by_compressor");
   plain.at("compute").erase("accelerator");
+  // Builds without these keys did this on every device, whatever today's defaults are.
+  plain["compute"].emplace("precision", "fp32");
+  plain["compute"].emplace("priority", "normal");
   RunConfig config =
       run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
   config.compute.accelerator = stored.at("compute").at("accelerator");
@@ -242,7 +245,8 @@ StoredRun stored_run(const std::filesystem::path& file) {
   std::erase_if(run.config.strategies_by_compressor, [&](const auto& pair) {
     return std::ranges::count(run.config.compressors, pair.first, &ChoiceConfig::id) == 0;
   });
-  for (std::size_t i = 0; i < run.workloads.size() && run.config.compute.mode == "gemm"; ++i)
+  for (std::size_t i = 0; i < run.workloads.size() && run.config.compute.mode == ComputeMode::kGemm;
+       ++i)
     add_stored_layers(run.config, run.config.workloads[entries[i]], run.workloads[i]);
   return run;
 }

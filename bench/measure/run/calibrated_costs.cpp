@@ -181,7 +181,7 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   Profile& profile = costs.profile;
   if (settings_.real_compute && settings_.on_gpus())
     costs.compute =
-        gather_compute(testbed_.control, replay.compute.get(), config.compute.precision);
+        gather_compute(testbed_.control, replay.compute.get(), name_of(config.compute.precision));
   if (settings_.copies_buckets && job.stored.empty() && !job.has_copy_costs() &&
       job.total_bytes() > 0)
     profile.pack = profile.unpack = measure_copies(job.total_bytes());

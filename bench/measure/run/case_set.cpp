@@ -65,7 +65,8 @@ std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<std::
 
 bool only_waits(const RunConfig& config, const CaseSet& set) {
   const bool has_real_kernels = set.compressor.id != "none" && !set.simulated_cost;
-  const bool works = config.compute.mode == "gemm" || config.buffers == "copy" || has_real_kernels;
+  const bool works = config.compute.mode == ComputeMode::kGemm ||
+                     config.buffers == BufferMode::kCopy || has_real_kernels;
   return config.link && !is_gpu(config.device) && !works;
 }
 

@@ -39,7 +39,7 @@ Nanoseconds expected_set_time(const RunSettings& settings, const CaseSet& set,
   Nanoseconds time = static_cast<double>(set.plan_count() * (1 + config.nccl_sweep.size())) *
                      case_need(config, set, step);
   if (settings.real_compute) time += real_layers_need(config, set, passes_ns, step);
-  if (config.search != "replay") return time;
+  if (config.search != SearchMode::kReplay) return time;
   for (const ChoiceConfig& choice : set.strategies) {
     // `tuned` times only three candidates.
     const double share = choice.id == "tuned" ? 0.3 : 1;

@@ -119,8 +119,10 @@ Bytes layer_memory(const RunSettings& settings, const Workload& workload) {
   const RunConfig& config = settings.config;
   if (!settings.real_compute) return 0;
   if (!settings.on_gpus()) return make_gemm_plan(workload.layers).memory();
-  const bool wide = config.compute.precision == "fp32" || config.compute.precision == "tf32";
-  return kCublasWorkspace + make_gpu_plan(workload.layers, config.compute.convolutions == "cudnn",
+  const bool wide =
+      config.compute.precision == Precision::kFp32 || config.compute.precision == Precision::kTf32;
+  return kCublasWorkspace + make_gpu_plan(workload.layers,
+                                          config.compute.convolutions == ConvolutionMode::kCudnn,
                                           wide ? DType::kFloat32 : DType::kBfloat16)
                                 .memory();
 }

@@ -148,7 +148,7 @@ Planners planners_on_ranks(Testbed& testbed, const CaseSet& set, const Replay& r
     return own;
   };
   Planners planners{{}, command};
-  if (testbed.settings.config.search == "replay") planners.search = search;
+  if (testbed.settings.config.search == SearchMode::kReplay) planners.search = search;
   return planners;
 }
 

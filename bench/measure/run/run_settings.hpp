@@ -14,11 +14,9 @@ namespace mergewise {
 struct RunSettings {
   const RunConfig config;
   const std::vector<LoadedWorkload> workloads{};
-  const DeviceKind device = device_kind(config.device);
-  const bool real_compute = config.compute.mode == "gemm";
-  const bool copies_buckets = config.buffers == "copy";
-  const Placement placement =
-      config.placement == "packed" ? Placement::kPacked : Placement::kSpread;
+  const DeviceKind device = config.device;
+  const bool real_compute = config.compute.mode == ComputeMode::kGemm;
+  const bool copies_buckets = config.buffers == BufferMode::kCopy;
 
   [[nodiscard]] bool on_gpus() const { return device == DeviceKind::kCuda; }
   [[nodiscard]] bool link_follows_batch() const {

@@ -42,7 +42,7 @@ std::map<Collective, std::string> refused_collectives(ControlPlane& control,
 
 Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions network, Backend& own)
     : settings(run),
-      control(all, run.placement),
+      control(all, run.config.placement),
       backend(own),
       progress(all.rank() == 0),
       network_(std::move(network)) {
@@ -165,7 +165,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
     replay.stream_compressor = backend.make_compressor(set.spec);
   }
   const LoadedWorkload& job = *set.job;
-  const Buffers in_place = nccl.merge == "group_call" ? Buffers::kApart : Buffers::kSlice;
+  const Buffers in_place = nccl.merge == MergeMode::kGroupCall ? Buffers::kApart : Buffers::kSlice;
   replay.replayer = std::make_unique<Replayer>(
       backend.device(), replay.slowed ? *replay.slowed : *connection.communicator(),
       *replay.compute, job.tensor_bytes(), settings.copies_buckets ? Buffers::kCopy : in_place,
@@ -177,7 +177,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
   if (set.streams.needs_high_priority_stream())
     replay.replayer->set_high_priority_stream(backend.make_high_priority_stream());
   const RangeLevel level =
-      settings.config.is_profiled ? RangeLevel::kBuckets : range_level(settings.config.nvtx);
+      settings.config.is_profiled ? RangeLevel::kBuckets : settings.config.nvtx;
   replay.replayer->set_ranges(Ranges(level, control.rank()));
   return replay;
 }
@@ -217,7 +217,7 @@ void Testbed::announce(const std::string& phase) {
 std::string unsupported_topology(const RunSettings& settings, ControlPlane& control) {
   const RunConfig& config = settings.config;
   if (!any_in_two_rounds(config.compressors)) return "";
-  PlacedRanks placed(control, settings.placement);
+  PlacedRanks placed(control, settings.config.placement);
   for (const int ranks : config.ranks) {
     placed.choose(ranks);
     std::string why = unsupported_topology(config.compressors, placed.chosen_places());

@@ -18,7 +18,7 @@ constexpr std::int64_t kElements = 1'000'003;
 constexpr std::int64_t kEmulatedElements = 515;
 
 std::unique_ptr<Backend> backend_on(int gpu) {
-  auto backend = make_backend("cuda", {0, 1, gpu, RankSource::kAlone});
+  auto backend = make_backend(DeviceKind::kCuda, {0, 1, gpu, RankSource::kAlone});
   if (!backend->device().computes())
     throw UnsupportedError("a GPU on a virtual clock computes nothing that could be checked");
   return backend;

@@ -238,7 +238,8 @@ int CalibrationSession::measure_layer_times(Workload& workload) {
   backend_.check_memory(workload.layers, gradients, control_.single_host() ? control_.size() : 1);
   control_.barrier();  // All ranks check the free memory before any of them allocates.
   const auto compute = make_compute(backend_, workload, false);
-  const GpuCompute ran = gather_compute(control_, compute.get(), request_.compute.precision);
+  const GpuCompute ran =
+      gather_compute(control_, compute.get(), name_of(request_.compute.precision));
   if (ran.gemm_convolutions > 0) record_.notes.push_back(compute_text(ran));
   Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
                     make_iteration(workload, false, 1), {}, workload.grad_dtype);

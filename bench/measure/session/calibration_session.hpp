@@ -31,7 +31,7 @@ struct CalibrationRequest {
   std::vector<CostVariant> variants;
   std::vector<ChoiceConfig> compressors;  ///< at most one for each compressor id
   DType grad_dtype = DType::kFloat32;     ///< equal to the workload's, if there is one
-  std::string device = "cpu";
+  DeviceKind device = DeviceKind::kCpu;
   RunConfig::Compute compute{};  ///< A GPU runs its GEMMs in this precision.
   std::optional<LinkModel> link;
   /// The largest size to measure. For an all-gather it is the total over all ranks.

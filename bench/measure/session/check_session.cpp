@@ -30,7 +30,7 @@ void repeat_problems_if_redirected(const CheckRecord& record) {
 
 ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
                    const Rendezvous& rendezvous, const NetworkOptions& network, bool local_launch) {
-  const auto backend = make_backend(request.device, identity);
+  const auto backend = make_backend(device_kind(request.device), identity);
   ShutdownHandler shutdown(identity.rank, local_launch);
   const auto control = ControlPlane::connect(
       identity, rendezvous, network, [&](const RankFailure& failure) { shutdown.fail(failure); });

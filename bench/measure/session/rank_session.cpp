@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/session/rank_session.hpp"
 
+#include "bench/config/resolve_config.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
 
 #include <cstdio>
@@ -24,9 +25,9 @@ void RankSession::connect() {
   control_ = ControlPlane::connect(address_.identity, address_.rendezvous, address_.network,
                                    [this](const RankFailure& failure) { shutdown_.fail(failure); });
   shutdown_.remove_rendezvous_dir(address_.rendezvous);
-  RunConfig config = asked_.config;
-  if (config.link && config.link->only_on_one_host && !control_->single_host()) config.link.reset();
-  settings_.emplace(RunSettings{config, asked_.workloads});
+  const RunConfig& asked = asked_.config;
+  settings_.emplace(
+      RunSettings{control_->single_host() ? asked : on_several_hosts(asked), asked_.workloads});
 }
 
 void RankSession::guarded(const std::function<void()>& work) {

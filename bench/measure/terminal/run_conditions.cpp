@@ -13,6 +13,8 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <cctype>
+#include <filesystem>
 #include <map>
 #include <set>
 
@@ -45,13 +47,27 @@ std::string link_phrase(const std::vector<CaseRecord>& cases) {
          remark;
 }
 
+// Model files and profiles have their own times, and only a `model` gets those of a GPU.
+std::string simulated_layers_phrase(const nlohmann::json& config) {
+  const auto is_modeled = [](const nlohmann::json& job) { return job.contains("model"); };
+  const auto accelerator = "/compute/accelerator"_json_pointer;
+  const bool has_modeled_times =
+      config.contains(accelerator) &&
+      std::ranges::any_of(config.value("workloads", nlohmann::json::array_t()), is_modeled);
+  if (!has_modeled_times) return "simulated (the layers only wait)";
+  std::string gpu = std::filesystem::path(config.at(accelerator).get<std::string>()).stem();
+  for (char& letter : gpu)
+    letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+  return fmt::format("simulated (the layers only wait for the {}'s times)", gpu);
+}
+
 std::string compute_and_link(const Result& result) {
   if (std::ranges::none_of(result.cases, is_timed)) return "";
   const bool simulated = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
     return record.compression && record.compression->simulated;
   });
   std::string compute =
-      has_real_compute(result) ? "real GEMMs" : "simulated (the layers only wait)";
+      has_real_compute(result) ? "real GEMMs" : simulated_layers_phrase(*result.config);
   const auto on_gpus = std::ranges::find_if(
       result.cases, [](const CaseRecord& record) { return record.compute.has_value(); });
   if (on_gpus != result.cases.end()) compute += " in " + on_gpus->compute.value().precision;

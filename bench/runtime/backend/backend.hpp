@@ -4,7 +4,7 @@
 // at run time.
 #pragma once
 
-#include "bench/config/run_config.hpp"
+#include "bench/config/resolve_config.hpp"
 #include "bench/device/activity.hpp"
 #include "bench/device/device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
@@ -116,10 +116,9 @@ struct GpuOptions {
 [[nodiscard]] GpuOptions gpu_options(const RunConfig& config);
 
 [[nodiscard]] std::unique_ptr<Backend> make_host_backend();
-/// Creates this rank's backend for a config's `device`. Throws UnsupportedError if that device is
+/// Creates this rank's backend for a `device`. Throws UnsupportedError if that device is
 /// not available.
-[[nodiscard]] std::unique_ptr<Backend> make_backend(const std::string& device,
-                                                    const RankIdentity& identity,
+[[nodiscard]] std::unique_ptr<Backend> make_backend(DeviceKind device, const RankIdentity& identity,
                                                     const GpuOptions& gpu = {});
 
 /// Returns a result's environment record, which describes this machine and the backend. It is
@@ -128,26 +127,17 @@ struct GpuOptions {
 
 /// Throws UnsupportedError with the reason if this machine has no such device. Call it before
 /// starting the ranks, so that the error appears only once.
-void check_device(const std::string& device);
+void check_device(DeviceKind device);
 /// Throws InputError for settings or variables that do not suit the config's device, and then
 /// UnsupportedError if the device, the precision, a setting of NCCL or the activity recording is
 /// not available.
 void check_backend(const RunConfig& config);
-/// Sets the precision of real GEMMs on GPUs to TF32 if this host's GPUs have it, and else to fp32.
-/// Call it for a config that names no precision. Returns a note that says which, or none if the
-/// config runs no such GEMMs.
-[[nodiscard]] std::vector<std::string> choose_precision(RunConfig& config);
+/// Throws UnsupportedError if the GPUs cannot run real GEMMs in the precision of `--arithmetic`,
+/// which the config got from it.
+void check_arithmetic_flag(const RunConfig& config);
 
-/// Gives GPUs the precision and the priority of the config `cluster`, as a training in PyTorch has
-/// them. `arithmetic` replaces the precision unless it is empty. Returns notes that say so. Throws
-/// InputError or UnsupportedError if real GEMMs cannot run in `arithmetic` on the device.
-[[nodiscard]] std::vector<std::string> compute_as_in_training(RunConfig& config,
-                                                              const std::string& arithmetic);
-/// Replaces the precision "mixed" with bf16 if this host's GPUs have it, with fp16 on other GPUs,
-/// and with fp32 on CPUs. Returns a note that says which, or none for any other precision.
-[[nodiscard]] std::vector<std::string> resolve_mixed_precision(RunConfig& config);
-/// Removes the settings of `nccl_sweep` that this host's NCCL is too old for, and returns a note
-/// for each. Throws UnsupportedError if none remains.
-[[nodiscard]] std::vector<std::string> drop_unsupported_settings(RunConfig& config);
+/// Asks this host's GPUs and NCCL, the latter about these settings. Throws UnsupportedError if no
+/// GPU can be used.
+[[nodiscard]] GpuFacts gpu_facts(const std::vector<RunConfig::Nccl>& settings);
 
 }  // namespace mergewise

@@ -40,27 +40,24 @@ namespace {
 // The number of thread blocks for simulated compute.
 constexpr int kTimedBlocks = 1;
 
-// The config's reader has validated the word.
-GemmPrecision precision_of(const std::string& word) {
-  static const std::map<std::string, GemmPrecision> kWords{{"fp32", GemmPrecision::kFp32},
-                                                           {"tf32", GemmPrecision::kTf32},
-                                                           {"bf16", GemmPrecision::kBf16},
-                                                           {"fp16", GemmPrecision::kFp16}};
-  return kWords.at(word);
+// A resolved config has no mixed precision.
+GemmPrecision precision_of(Precision precision) {
+  static const std::map<Precision, GemmPrecision> kOfGemms{
+      {Precision::kFp32, GemmPrecision::kFp32},
+      {Precision::kTf32, GemmPrecision::kTf32},
+      {Precision::kBf16, GemmPrecision::kBf16},
+      {Precision::kFp16, GemmPrecision::kFp16}};
+  return kOfGemms.at(precision);
 }
 
 NcclOptions nccl_options(const RunConfig::Nccl& nccl) {
-  static const std::map<std::string, CtaPolicy> kPolicies{{"default", CtaPolicy::kDefault},
-                                                          {"efficiency", CtaPolicy::kEfficiency},
-                                                          {"zero", CtaPolicy::kZero}};
   NcclOptions options;
   options.min_ctas = nccl.min_ctas;
   options.max_ctas = nccl.max_ctas;
-  options.cta_policy = kPolicies.at(nccl.cta_policy);
+  options.cta_policy = nccl.cta_policy;
   options.register_buffers = nccl.register_buffers;
-  if (nccl.uneven_shards == "padded") options.uneven_shards = UnevenShards::kPadded;
-  if (nccl.uneven_shards == "grouped" || nccl.merge == "group_call")
-    options.uneven_shards = UnevenShards::kGrouped;
+  options.uneven_shards =
+      nccl.merge == MergeMode::kGroupCall ? UnevenShards::kGrouped : nccl.uneven_shards;
   return options;
 }
 
@@ -89,11 +86,12 @@ void* own_module() {
 
 void* cudnn_library() { return open_cudnn(own_module()); }
 
-CudaDeviceOptions device_options(const RankIdentity& identity, const std::string& priority) {
+CudaDeviceOptions device_options(const RankIdentity& identity, StreamPriority priority) {
   return {.rank = identity.rank,
           .local_rank = identity.local_rank,
-          .high_priority_compute = priority == "high",
-          .high_priority_communication = priority == "high" || priority == "normal"};
+          .high_priority_compute = priority == StreamPriority::kHigh,
+          .high_priority_communication =
+              priority == StreamPriority::kHigh || priority == StreamPriority::kNormal};
 }
 
 class GpuBackend final : public Backend {
@@ -101,7 +99,7 @@ class GpuBackend final : public Backend {
   GpuBackend(const RankIdentity& identity, const GpuOptions& options)
       : device_(make_cuda_device(device_options(identity, options.compute.priority))),
         precision_(precision_of(options.compute.precision)),
-        cudnn_(options.compute.convolutions == "cudnn"
+        cudnn_(options.compute.convolutions == ConvolutionMode::kCudnn
                    ? std::make_unique<Cudnn>(*device_, cudnn_library)
                    : nullptr),
         nvml_(open_nvml(own_module()), device_->gpu().uuid),
@@ -252,8 +250,7 @@ class NvidiaModule final : public GpuModule {
     if (usable.empty()) throw UnsupportedError("no GPU can be used: " + list.gpus.front().too_old);
     return usable;
   }
-  [[nodiscard]] std::string unsupported_precision(const std::string& precision,
-                                                  int gpus) const override {
+  [[nodiscard]] std::string unsupported_precision(Precision precision, int gpus) const override {
     for (const Gpu& gpu : list_gpus().gpus) {
       std::string why = unsupported_by_gpu(gpu, precision_of(precision));
       if (gpu.number < gpus && !why.empty()) return why;
@@ -276,10 +273,11 @@ class NvidiaModule final : public GpuModule {
     const auto device = make_cuda_device({.local_rank = gpu});
     Cudnn cudnn(*device, cudnn_library);
     std::vector<std::string> checked;
-    for (const char* word : {"fp32", "tf32", "fp16", "bf16"}) {
-      if (!unsupported_by_gpu(device->gpu(), precision_of(word)).empty()) continue;
-      check_convolution_values(*device, cudnn, kShape, precision_of(word));
-      checked.emplace_back(word);
+    for (const Precision precision :
+         {Precision::kFp32, Precision::kTf32, Precision::kFp16, Precision::kBf16}) {
+      if (!unsupported_by_gpu(device->gpu(), precision_of(precision)).empty()) continue;
+      check_convolution_values(*device, cudnn, kShape, precision_of(precision));
+      checked.emplace_back(name_of(precision));
     }
     return fmt::format("cuDNN {} gives the CPU's output and gradients in {}", cudnn.version(),
                        join(checked));

@@ -29,8 +29,7 @@ class GpuModule {
   [[nodiscard]] virtual std::vector<UsableGpu> devices() const = 0;
   /// Returns why one of the first `gpus` GPUs cannot multiply in a config's `precision`, or an
   /// empty string.
-  [[nodiscard]] virtual std::string unsupported_precision(const std::string& precision,
-                                                          int gpus) const = 0;
+  [[nodiscard]] virtual std::string unsupported_precision(Precision precision, int gpus) const = 0;
   /// Returns which of these settings the NCCL that is loaded is too old for, or an empty string.
   [[nodiscard]] virtual std::string unsupported_setting(const RunConfig::Nccl& nccl) const = 0;
   /// Compares small convolutions on the GPU with this number with the CPU's, in each precision that

@@ -73,9 +73,9 @@ const char* overridden_key(VariableEffect effect, const std::string& value,
   using enum VariableEffect;
   const std::optional<long> number = leading_number(value);
   if (effect == kSetsCtaPolicy) {
-    const bool agrees = number ? *number == (nccl.cta_policy == "zero" ? 2 : 1)
-                               : strcasecmp(value.c_str(), nccl.cta_policy.c_str()) == 0;
-    return nccl.cta_policy == "default" || agrees ? nullptr : "nccl.cta_policy";
+    const bool agrees = number ? *number == (nccl.cta_policy == CtaPolicy::kZero ? 2 : 1)
+                               : strcasecmp(value.c_str(), name_of(nccl.cta_policy)) == 0;
+    return nccl.cta_policy == CtaPolicy::kDefault || agrees ? nullptr : "nccl.cta_policy";
   }
   if (!number || *number <= 0) return nullptr;
   const bool sets = effect == kSetsMinCtas || effect == kSetsMaxCtas || effect == kSetsCtas;
@@ -93,7 +93,8 @@ const char* overridden_key(VariableEffect effect, const std::string& value,
 const char* overridden_key(const ListedVariable& variable, const std::string& value,
                            const RunConfig& config) {
   if (variable.effect == VariableEffect::kForbidsTf32) {
-    const bool asked = config.compute.mode == "gemm" && config.compute.precision == "tf32";
+    const bool asked =
+        config.compute.mode == ComputeMode::kGemm && config.compute.precision == Precision::kTf32;
     return asked && value == "0" ? "compute.precision" : nullptr;
   }
   // NCCL sends nothing over an emulated link.
@@ -141,14 +142,14 @@ std::vector<Finding> variable_findings(const GpuVariables& variables) {
   return findings;
 }
 
-void check_variables(const std::string& device) {
+void check_variables(DeviceKind device) {
   if (!is_gpu(device)) return;
   for (const Finding& finding : variable_findings(own_gpu_variables())) {
     if (finding.must_fix) throw InputError(finding.text + ": " + finding.remedy);
   }
 }
 
-std::string variable_warnings(const std::string& device) {
+std::string variable_warnings(DeviceKind device) {
   return is_gpu(device) ? warning_lines(variable_findings(own_gpu_variables())) : "";
 }
 

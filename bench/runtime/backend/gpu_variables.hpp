@@ -23,9 +23,9 @@ using GpuVariables = std::map<std::string, std::string>;
 [[nodiscard]] std::vector<Finding> variable_findings(const GpuVariables& variables);
 
 /// Throws InputError if one of this process's variables voids every measurement on this device.
-void check_variables(const std::string& device);
+void check_variables(DeviceKind device);
 /// Returns a line "Warning: ..." for each of this process's variables that only disturbs it.
-[[nodiscard]] std::string variable_warnings(const std::string& device);
+[[nodiscard]] std::string variable_warnings(DeviceKind device);
 
 /// Returns the names of this process's variables that contradict these settings.
 [[nodiscard]] std::vector<std::string> variables_that_override(const RunConfig::Nccl& nccl);

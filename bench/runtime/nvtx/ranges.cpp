@@ -2,7 +2,6 @@
 #include "bench/runtime/nvtx/ranges.hpp"
 
 #include "bench/core/error.hpp"
-#include "bench/core/nvtx_levels.hpp"
 #include "bench/core/text.hpp"
 #include "bench/device/host/host_device.hpp"
 #include "bench/runtime/nvtx/nvtx.hpp"
@@ -65,18 +64,13 @@ bool is_under_nsight_systems() {
   return std::getenv("NSYS_PROFILING_SESSION_ID") != nullptr || has_its_library;
 }
 
-RangeLevel range_level(const std::string& word) {
-  const std::vector<std::string> words = nvtx_levels();  // They are in the order of RangeLevel.
-  const auto found = std::find(words.begin(), words.end(), word);
-  if (found == words.end()) throw InputError(unknown_name("NVTX level", word, words));
-  const auto level = static_cast<RangeLevel>(found - words.begin());
+void check_ranges_built_in(RangeLevel level) {
   if (level != RangeLevel::kOff && !nvtx::built_in()) {
     throw UnsupportedError(fmt::format(
         "NVTX ranges ({}) were asked for, but this program was built without NVTX: build it after "
         "ci/setup.sh, which installs nvtx3/nvToolsExt.h, or leave them off",
-        word));
+        name_of(level)));
   }
-  return level;
 }
 
 void Range::close() {

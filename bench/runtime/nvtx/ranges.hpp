@@ -3,6 +3,7 @@
 // "mergewise". It works for both CPU and GPU streams.
 #pragma once
 
+#include "bench/core/run_modes.hpp"
 #include "bench/core/units.hpp"
 #include "bench/device/device.hpp"
 
@@ -16,15 +17,8 @@
 
 namespace mergewise {
 
-enum class RangeLevel {
-  kOff,
-  kBuckets,  ///< iterations, passes, and the stages of each bucket
-  kLayers    ///< each layer's backward work too
-};
-
-/// Parses "off", "groups" or "layers". Throws InputError for any other word, and UnsupportedError
-/// if ranges are requested from a build without NVTX.
-[[nodiscard]] RangeLevel range_level(const std::string& word);
+/// Throws UnsupportedError if ranges are requested from a build without NVTX.
+void check_ranges_built_in(RangeLevel level);
 
 /// Returns whether `nsys` has started this process.
 [[nodiscard]] bool is_under_nsight_systems();

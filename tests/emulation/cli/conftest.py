@@ -60,6 +60,8 @@ class Machine:
             "strategies": ["wfbp"],
             "device": "cuda",
             "collective": "nccl",
+            "ranks": [1],
+            "compute": {"mode": "timed"},
             "iterations": {"block": 1, "max": 1},
         }
         path = self.directory / "config.yaml"

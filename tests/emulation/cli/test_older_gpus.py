@@ -20,23 +20,17 @@ def v100(machine: Any) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(
-    ("compute", "variables", "precision", "note"),
-    [
-        (GEMM, {}, "tf32", "the GEMMs run in TF32"),
-        (GEMM, {"NVIDIA_TF32_OVERRIDE": "0"}, "fp32", "the GEMMs run in fp32, because NVIDIA_TF32_OVERRIDE is 0"),
-        (GEMM | {"precision": "fp32"}, {}, "fp32", ""),
-        ({"mode": "timed"}, {}, "fp32", ""),
-    ],
+    ("compute", "precision"),
+    [({}, "bf16"), (GEMM, "bf16"), (GEMM | {"precision": "fp32"}, "fp32"), ({"mode": "timed"}, "fp32")],
 )
-def test_gemms_use_tf32_unless_the_user_says_otherwise(
-    machine: Any, compute: dict[str, str], variables: dict[str, str], precision: str, note: str
+def test_gemms_use_mixed_precision_unless_the_user_says_otherwise(
+    machine: Any, compute: dict[str, str], precision: str
 ) -> None:
-    said = machine.run(compute=compute, **variables)
-    assert note in said and said.count("the GEMMs run") == bool(note)
+    machine.run(compute=compute)
     assert machine.result()["config"]["compute"]["precision"] == precision
 
 
-def test_calibrate_has_the_precision_and_priority_of_cluster(machine: Any) -> None:
+def test_calibrate_has_the_precision_of_a_run(machine: Any) -> None:
     command = (
         machine.program,
         "calibrate",
@@ -53,15 +47,13 @@ def test_calibrate_has_the_precision_and_priority_of_cluster(machine: Any) -> No
         "--file",
         ROOT / "configs/models/tiny.yaml",
     )
-    said = machine.call(*command)
-    assert "bf16" in said and said.count("--arithmetic chooses") == said.count("equal priority") == 1
-    assert "bf16" not in machine.call(*command, "--arithmetic", "tf32")
+    said = machine.call(*command, "--arithmetic", "tf32", status=2, NVIDIA_TF32_OVERRIDE="0")
+    assert "--arithmetic tf32: NVIDIA_TF32_OVERRIDE is 0" in said
 
 
-def test_a_v100_multiplies_in_fp32_and_says_so_once(machine: Any, v100: dict[str, str]) -> None:
-    said = machine.run(compute=GEMM, ranks=[2], **v100)
-    assert said.count("run in fp32, because tf32 needs compute capability 8.0, but GPU 0 (Fake GPU) has 7.0") == 1
-    assert machine.result()["config"]["compute"]["precision"] == "fp32"
+def test_a_v100_multiplies_in_fp16(machine: Any, v100: dict[str, str]) -> None:
+    machine.run(compute=GEMM, ranks=[2], **v100)
+    assert machine.result()["config"]["compute"]["precision"] == "fp16"
     assert machine.verified() == {("wfbp", "none")}
 
 
@@ -96,4 +88,4 @@ def test_a_sweep_keeps_the_settings_that_an_old_nccl_has(machine: Any) -> None:
 
 def test_mixed_precision_is_fp16_on_a_v100(machine: Any, v100: dict[str, str]) -> None:
     said = machine.run(compute=GEMM | {"precision": "mixed"}, link={"a_us": 20, "gbps": 400, "ranks": 8}, **v100)
-    assert "mixed precision is fp16" in said and machine.result()["cases"][0]["compute"]["precision"] == "fp16"
+    assert "real GEMMs in fp16" in said and machine.result()["cases"][0]["compute"]["precision"] == "fp16"

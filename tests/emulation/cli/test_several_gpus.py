@@ -159,19 +159,23 @@ def test_device_cuda_moves_a_config_to_the_gpus_that_are_there(machine, argument
         link={"a_us": 1000, "gbps": 1},
         PTX_GPUS="3",
     )
-    assert said.count(f"measuring on {ranks} GPUs with NCCL, without the emulated link") == 1
+    assert said.count("--device cuda runs without the emulated link") == 1
     (case,) = machine.result()["cases"]
     assert (case["ranks"], case["link"], case["verified"]) == (ranks, None, True)
     assert case["communicator"].startswith("NCCL")
 
 
 def test_device_cuda_computes_built_in_models_unless_the_config_says_how(machine):
-    """With these options the command stops after its last check: the interpreter would need hours for a ResNet."""
-    only_check = ("--device", "cuda", "--rank", 0, "--world-size", 2, "--launches", 2)
-    keys = {"device": "cpu", "collective": "gloo", "workloads": [{"model": "resnet18", "batch": 1}], "status": 2}
-    said = machine.run(*only_check, **keys)
-    assert "real GEMMs" in said and "run in TF32" in said and "--launches starts the ranks anew" in said
-    assert "GEMMs" not in machine.run(*only_check, compute={"accelerator": "a100"}, **keys)
+    """Only a dry run, because the interpreter would need hours for a ResNet."""
+
+    def compute_of(compute):
+        keys = {"device": "cpu", "workloads": [{"model": "resnet18", "batch": 1}], "compute": compute}
+        return json.loads(machine.run("--device", "cuda", "--ranks", 2, "--dry-run", "--json", **keys))["config"][
+            "compute"
+        ]
+
+    assert compute_of({}) == {"mode": "gemm", "accelerator": "v100", "precision": "bf16", "priority": "own"}
+    assert compute_of({"accelerator": "a100"})["mode"] == "timed"
 
 
 def test_the_pairs_of_the_config_cluster_run_with_a_tiny_model(machine):

@@ -38,26 +38,26 @@ TEST(RunConfig, ReadsEveryKey) {
   EXPECT_EQ(config.compressors[1].options.number("density"), 0.01);
   EXPECT_EQ(config.compressors[1].options.word("memory"), "none");
   EXPECT_THAT(config.ranks, ElementsAre(2, 4));
-  EXPECT_EQ(config.device, "cpu");
-  EXPECT_EQ(config.collective, "gloo");
-  EXPECT_EQ(config.compute.mode, "gemm");
+  EXPECT_EQ(config.device, DeviceKind::kCpu);
+  EXPECT_EQ(config.compute.mode, ComputeMode::kGemm);
   EXPECT_EQ(config.compute.accelerator, "a100");
-  EXPECT_EQ(config.compute.precision, "tf32");
-  EXPECT_EQ(config.compute.priority, "high");
+  EXPECT_EQ(config.compute.precision, Precision::kTf32);
+  EXPECT_EQ(config.compute.priority, StreamPriority::kHigh);
   ASSERT_TRUE(config.link.has_value());
   EXPECT_EQ(config.link->a_us, 8000);
   EXPECT_EQ(config.link->gbps, 2.5);
   EXPECT_EQ(config.link->ranks, 8);
-  EXPECT_EQ(config.nccl, (RunConfig::Nccl{2, 4, "zero", true, "padded", "group_call"}));
+  EXPECT_EQ(config.nccl, (RunConfig::Nccl{2, 4, CtaPolicy::kZero, true, UnevenShards::kPadded,
+                                          MergeMode::kGroupCall}));
   EXPECT_EQ(config.accumulation, 4);
-  EXPECT_EQ(config.buffers, "copy");
+  EXPECT_EQ(config.buffers, BufferMode::kCopy);
   EXPECT_EQ(config.iterations.block, 4);
   EXPECT_EQ(config.iterations.max, 40);
   EXPECT_EQ(config.iterations.target, 0.05);
   EXPECT_EQ(config.budget_ns, 150e9);
   EXPECT_EQ(config.seed, 7U);
   EXPECT_EQ(config.deadline_ns, 30e9);
-  EXPECT_EQ(config.nvtx, "layers");
+  EXPECT_EQ(config.nvtx, RangeLevel::kLayers);
   EXPECT_TRUE(config.graphs);
   EXPECT_TRUE(config.activity);
 }
@@ -65,19 +65,19 @@ TEST(RunConfig, ReadsEveryKey) {
 TEST(RunConfig, HasDefaultsForAllThatIsNotRequired) {
   const RunConfig config = run_config_of(kRequired);
   EXPECT_THAT(config.compressors, ElementsAre(ChoiceConfig{"none", {}}));
-  EXPECT_THAT(config.ranks, ElementsAre(1));
-  EXPECT_EQ(config.compute.mode, "timed");
+  EXPECT_THAT(config.ranks, ElementsAre(2));
+  EXPECT_EQ(config.compute.mode, ComputeMode::kTimed);
   EXPECT_EQ(config.compute.accelerator, "v100");
-  EXPECT_EQ(config.compute.precision, "fp32");
+  EXPECT_EQ(config.compute.precision, Precision::kFp32);
   EXPECT_FALSE(config.link.has_value());
   EXPECT_FALSE(config.nccl.has_value());
   EXPECT_EQ(config.accumulation, 1);
-  EXPECT_EQ(config.buffers, "slice");
+  EXPECT_EQ(config.buffers, BufferMode::kSlice);
   EXPECT_EQ(config.iterations, (RunConfig::Iterations{5, 50, 0.02}));
   EXPECT_EQ(config.budget_ns, 0);
   EXPECT_EQ(config.seed, 1U);
   EXPECT_EQ(config.deadline_ns, 60e9);
-  EXPECT_EQ(config.nvtx, "off");
+  EXPECT_EQ(config.nvtx, RangeLevel::kOff);
   EXPECT_FALSE(config.graphs);
   EXPECT_FALSE(config.activity);
 }
@@ -177,7 +177,7 @@ TEST(RunConfigJson, IsCompleteAndInTheFilesForm) {
     "workloads": [{"model": "resnet50", "batch": 64}],
     "strategies": ["wfbp"],
     "compressors": ["none"],
-    "ranks": [1],
+    "ranks": [2],
     "device": "cpu",
     "collective": "gloo",
     "compute": {"mode": "timed", "accelerator": "v100", "precision": "fp32", "priority": "normal"},

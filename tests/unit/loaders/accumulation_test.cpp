@@ -13,7 +13,7 @@ TEST(Accumulation, IsLimitedOnlyWhereEveryKernelIsKept) {
   loaded.workload.tensors.resize(200);
   for (const auto key : {&RunConfig::graphs, &RunConfig::activity}) {
     RunConfig config;
-    config.compute.mode = "timed";
+    config.compute.mode = ComputeMode::kTimed;
     config.accumulation = 501;
     EXPECT_NO_THROW(check_workload(config, loaded));
     config.*key = true;

@@ -23,16 +23,15 @@ RunConfig config_with_all_keys() {
   RunConfig config;
   config.workloads.emplace_back().model = "net";
   config.strategies_by_compressor["topk"] = {{"ddp", {}}};
-  config.compute.convolutions = "gemm";
+  config.compute.convolutions = ConvolutionMode::kGemm;
   config.compute.simulated_compressors = true;
   config.compute.compressor_costs = "{}";
-  config.compute_on_gpus = config.compute;
   config.link.emplace().ranks = 2;
   config.link->only_on_one_host = true;
   config.link->only_on_one_gpu = true;
   config.link->follows_batch = true;
   config.nccl_sweep = {config.nccl.emplace()};
-  config.search = "model";
+  config.search = SearchMode::kModel;
   config.ratio_rule = {1, 1, true};
   return config;
 }
@@ -48,6 +47,7 @@ TEST(Facts, EveryKeyOfARunsConfigIsAFactOrListedAsIrrelevant) {
   const json facts = facts_of({{"config", to_json(config_with_all_keys())}});
   for (const auto& [key, described] : schema.at("properties").items()) {
     if (only_simulations_read(key) || std::ranges::count(kIrrelevantKeys, key) > 0) continue;
+    if (key == "compute_on_gpus") continue;  // A run that uses it stores it as `compute`.
     const json fact = facts.value("config." + key, json());
     EXPECT_FALSE(fact.is_null()) << key << " is neither stored nor in kIrrelevantKeys";
     const json members = described.value("properties", json::object());

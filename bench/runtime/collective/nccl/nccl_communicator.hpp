@@ -2,6 +2,7 @@
 // Implements Communicator for GPUs, with NCCL on CUDA streams.
 #pragma once
 
+#include "bench/core/run_modes.hpp"
 #include "bench/device/cuda/cuda_device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/collective/communicator.hpp"
@@ -11,21 +12,6 @@
 #include <string>
 
 namespace mergewise {
-
-/// How sparingly NCCL uses thread blocks (CTAs).
-enum class CtaPolicy {
-  kDefault,
-  kEfficiency,  ///< no more thread blocks than the last few percent of speed are worth
-  kZero         ///< none at all, where copy engines can do it
-};
-
-/// How to handle shards of unequal length, which NCCL's reduce-scatter and all-gather do not
-/// support.
-enum class UnevenShards {
-  kInPlace,  ///< The caller pads its data to sharding_multiple(). Other counts are grouped.
-  kGrouped,  ///< a reduction to, or broadcast from, each rank, launched as one
-  kPadded    ///< a copy to a buffer with equal, padded shards, and back
-};
 
 struct NcclOptions {
   int min_ctas = 0;  ///< thread blocks per collective; 0 lets NCCL choose

@@ -106,7 +106,8 @@ TEST(Records, ARecordSaysWhetherItsStrategyMayBeatTheOptimum) {
 TEST(Records, TaxShowsOnlyWithRealWork) {
   const OneSet set = two_strategies();
   EXPECT_FALSE(set.records().cases(measured(set, 4e6))[0].tax_ns.has_value());
-  const OneSet real = two_strategies([](RunConfig& config) { config.compute.mode = "gemm"; });
+  const OneSet real =
+      two_strategies([](RunConfig& config) { config.compute.mode = ComputeMode::kGemm; });
   EXPECT_DOUBLE_EQ(*real.records().cases(measured(real, 4e6))[0].tax_ns, 0.5e6);
 }
 

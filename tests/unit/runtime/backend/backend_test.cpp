@@ -20,8 +20,7 @@ using ::testing::ThrowsMessage;
 RunConfig on(const std::string& device) {
   RunConfig config;
   config.source = "run.yaml";
-  config.device = device;
-  config.collective = device == "cuda" ? "nccl" : "gloo";
+  config.device = device_kind(device);
   return config;
 }
 
@@ -30,14 +29,7 @@ void expect_rejected(const RunConfig& config, const std::string& part) {
               ThrowsMessage<InputError>(AllOf(StartsWith("run.yaml: "), HasSubstr(part))));
 }
 
-TEST(BackEnd, ADeviceHasACollectiveOfItsOwn) {
-  EXPECT_NO_THROW(check_backend(on("cpu")));
-  for (const std::string device : {"cpu", "cuda"}) {
-    RunConfig config = on(device);
-    config.collective = device == "cpu" ? "nccl" : "gloo";
-    expect_rejected(config, "does not go with 'device: " + device + "'");
-  }
-}
+TEST(BackEnd, ProcessorsTakeTheDefaults) { EXPECT_NO_THROW(check_backend(on("cpu"))); }
 
 using Change = std::function<void(RunConfig&)>;
 
@@ -52,8 +44,9 @@ TEST(BackEnd, ProcessorsRefuseWhatIsForGpus) {
     expect_rejected("cpu", change, part);
   };
   rejected([](RunConfig& config) { config.nccl = RunConfig::Nccl{}; }, "'nccl' does not go with");
-  rejected([](RunConfig& config) { config.compute.precision = "tf32"; }, "expected fp32");
-  rejected([](RunConfig& config) { config.compute.priority = "high"; }, "expected normal");
+  rejected([](RunConfig& config) { config.compute.precision = Precision::kTf32; }, "expected fp32");
+  rejected([](RunConfig& config) { config.compute.priority = StreamPriority::kHigh; },
+           "expected normal");
   rejected([](RunConfig& config) { config.graphs = true; }, "'graphs' does not go with");
   rejected([](RunConfig& config) { config.activity = true; }, "'activity' does not go with");
   rejected([](RunConfig& config) { config.link = {1, 1, 8}; }, "'ranks' is for a single GPU");
@@ -83,24 +76,25 @@ TEST(BackEnd, GpusRefuseWhatWouldHaveNoEffect) {
     expect_rejected("cuda", change, part);
   };
   const auto apart = [](RunConfig& config) {
-    config.nccl = RunConfig::Nccl{.merge = "group_call"};
+    config.nccl = RunConfig::Nccl{.merge = MergeMode::kGroupCall};
   };
   const auto compress = [](RunConfig& config) {
     config.compressors = {{"none", {}}, {"topk", {}}};
   };
-  rejected([](RunConfig& config) { config.compute.precision = "tf32"; }, "add 'mode: gemm'");
-  rejected([](RunConfig& config) { config.nccl = RunConfig::Nccl{.cta_policy = "zero"}; },
+  rejected([](RunConfig& config) { config.compute.precision = Precision::kTf32; },
+           "add 'mode: gemm'");
+  rejected([](RunConfig& config) { config.nccl = RunConfig::Nccl{.cta_policy = CtaPolicy::kZero}; },
            "without 'register_buffers: true'");
   rejected(
       [&](RunConfig& config) {
         apart(config);
-        config.buffers = "copy";
+        config.buffers = BufferMode::kCopy;
       },
       "sends tensors from where they are");
   rejected(
       [&](RunConfig& config) {
         apart(config);
-        config.nccl->uneven_shards = "padded";
+        config.nccl->uneven_shards = UnevenShards::kPadded;
       },
       "no room to pad in");
   rejected(

@@ -47,9 +47,8 @@ RunConfig on_one_gpu() {
   RunConfig config;
   config.name = "gpu";
   config.strategies = {{"wfbp", {}}, {"single", {}}};
-  config.device = "cuda";
-  config.collective = "nccl";
-  config.compute.mode = "gemm";
+  config.device = DeviceKind::kCuda;
+  config.compute.mode = ComputeMode::kGemm;
   config.iterations = {1, 2, 0.02};
   return config;
 }
@@ -120,8 +119,8 @@ TEST(GpuBackend, AnAllGatherCostsWhatAsManyRanksWouldGive) {
 TEST(GpuBackend, RunsOnNcclAsTheConfigSays) {
   const FakeGpus gpus;
   RunConfig config = on_one_gpu();
-  config.compute.precision = "bf16";
-  config.nccl = {2, 4, "zero", true, "padded"};
+  config.compute.precision = Precision::kBf16;
+  config.nccl = {2, 4, CtaPolicy::kZero, true, UnevenShards::kPadded};
   static_cast<void>(fake_cublas::take_gemms());
   const Result result = run(config);
   EXPECT_EQ(fake_cublas::take_gemms().at(0).type, CUDA_R_16BF);
@@ -140,7 +139,7 @@ TEST(GpuBackend, LaunchesGraphsAndSaysWhatTheyChange) {
   const FakeGpus gpus;
   RunConfig config = on_one_gpu();
   config.link = {100, 100, 8};
-  config.nccl = RunConfig::Nccl{.merge = "group_call"};
+  config.nccl = RunConfig::Nccl{.merge = MergeMode::kGroupCall};
   config.graphs = true;
   for (const CaseRecord& record : run(config).cases) {
     EXPECT_TRUE(record.verified) << record.reason;
@@ -163,9 +162,9 @@ TEST(GpuBackend, LaunchesGraphsAndSaysWhatTheyChange) {
 
 TEST(GpuBackend, EqualPrioritiesAreBothTheDefault) {
   FakeGpus gpus;
-  const auto priorities = [&](const char* word) {
+  const auto priorities = [&](StreamPriority priority) {
     const auto backend =
-        mergewise_gpu_module()->make_backend(identity_of(0, 1), {{.priority = word}});
+        mergewise_gpu_module()->make_backend(identity_of(0, 1), {{.priority = priority}});
     std::vector<int> found;
     for (const StreamRole role : {StreamRole::kCompute, StreamRole::kCommunication}) {
       const auto stream = backend->device().create_stream(role);
@@ -173,9 +172,9 @@ TEST(GpuBackend, EqualPrioritiesAreBothTheDefault) {
     }
     return found;
   };
-  EXPECT_THAT(priorities("equal"), ElementsAre(0, 0));
-  EXPECT_THAT(priorities("own"), ElementsAre(0, 0));
-  EXPECT_THAT(priorities("normal"), ElementsAre(0, -5));
+  EXPECT_THAT(priorities(StreamPriority::kEqual), ElementsAre(0, 0));
+  EXPECT_THAT(priorities(StreamPriority::kOwn), ElementsAre(0, 0));
+  EXPECT_THAT(priorities(StreamPriority::kNormal), ElementsAre(0, -5));
 }
 
 }  // namespace

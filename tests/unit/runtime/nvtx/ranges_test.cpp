@@ -104,11 +104,10 @@ TEST_F(RangesTest, LeaveOutWhatTheLevelDoesNotShow) {
   EXPECT_THAT(recorded(), IsEmpty());
 }
 
-TEST(RangeLevelTest, IsChosenByAWord) {
-  EXPECT_EQ(range_level("off"), RangeLevel::kOff);
-  EXPECT_EQ(range_level("groups"), RangeLevel::kBuckets);
-  EXPECT_EQ(range_level("layers"), RangeLevel::kLayers);
-  EXPECT_THROW((void)range_level("all"), InputError);
+TEST(RangeLevelTest, HasAWord) {
+  EXPECT_STREQ(name_of(RangeLevel::kOff), "off");
+  EXPECT_STREQ(name_of(RangeLevel::kBuckets), "groups");
+  EXPECT_STREQ(name_of(RangeLevel::kLayers), "layers");
 }
 
 }  // namespace

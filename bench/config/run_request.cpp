@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/config/run_config.hpp"
+#include "bench/config/run_request.hpp"
 
 #include "bench/config/choices.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/device_kind.hpp"
-#include "bench/core/nvtx_levels.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -42,24 +41,25 @@ RunConfig::Nccl read_nccl(const Node& node, RunConfig::Nccl nccl = {}) {
                           nccl.max_ctas, nccl.min_ctas));
   }
   if (auto policy = node.find("cta_policy")) {
-    nccl.cta_policy = one_of(*policy, "CTA policy", {"default", "efficiency", "zero"});
+    nccl.cta_policy = mode_from<CtaPolicy>(*policy, "CTA policy");
   }
   if (auto registers = node.find("register_buffers")) nccl.register_buffers = registers->as_bool();
   if (auto uneven = node.find("uneven_shards")) {
-    nccl.uneven_shards = one_of(*uneven, "way of uneven shards", {"in_place", "grouped", "padded"});
+    nccl.uneven_shards = mode_from<UnevenShards>(*uneven, "way of uneven shards");
   }
   if (auto merge = node.find("merge")) {
-    nccl.merge = one_of(*merge, "way to merge", {"buffer", "group_call"});
+    nccl.merge = mode_from<MergeMode>(*merge, "way to merge");
   }
   return nccl;
 }
 
 // A group call sends each tensor from where it lies, and has no room to pad in.
 RunConfig::Nccl settled(const Node& node, RunConfig::Nccl nccl) {
-  if (nccl.merge != "group_call" || nccl.uneven_shards != "in_place") return nccl;
+  if (nccl.merge != MergeMode::kGroupCall || nccl.uneven_shards != UnevenShards::kInPlace)
+    return nccl;
   if (const auto named = node.find("uneven_shards"))
     named->fail("'merge: group_call' has no room to pad in: leave it or 'uneven_shards' out");
-  nccl.uneven_shards = "grouped";
+  nccl.uneven_shards = UnevenShards::kGrouped;
   return nccl;
 }
 
@@ -105,45 +105,49 @@ RunConfig::Iterations read_iterations(const Node& node) {
   return iterations;
 }
 
+std::vector<ChoiceConfig> named_or_none(const std::vector<ChoiceConfig>& compressors) {
+  return compressors.empty() ? RunConfig().compressors : compressors;
+}
+
 // Reads the optional keys that control how the cases are run.
 void read_settings(const Node& root, const std::filesystem::path& directory,
-                   const ConfigVocabulary& vocabulary, RunConfig& config) {
+                   const ConfigVocabulary& vocabulary, RunRequest& request) {
   if (auto node = root.find("device")) {
-    config.device =
-        as_id(node->text()) == "gpu" ? "cuda" : one_of(*node, "device", vocabulary.devices);
-    if (is_gpu(config.device)) config.collective = "nccl";
+    request.device = as_id(node->text()) == "gpu"
+                         ? DeviceKind::kCuda
+                         : device_kind(one_of(*node, "device", vocabulary.devices));
   }
   if (auto node = root.find("collective")) {
-    config.collective = one_of(*node, "collective", vocabulary.collectives);
+    request.collective = one_of(*node, "collective", vocabulary.collectives);
   }
-  if (auto node = root.find("compute")) config.compute = read_compute(*node, directory, vocabulary);
+  if (auto node = root.find("compute"))
+    request.compute = read_compute(*node, directory, vocabulary);
   if (auto node = root.find("compute_on_gpus"))
-    config.compute_on_gpus = read_compute(*node, directory, vocabulary);
-  config.ratio_rule = detail::read_ratio_rule(root);
-  if (auto node = root.find("link")) config.link = read_link(*node, config.ratio_rule);
-  if (auto node = root.find("nccl")) config.nccl = settled(*node, read_nccl(*node));
+    request.compute_on_gpus = read_compute(*node, directory, vocabulary);
+  request.ratio_rule = detail::read_ratio_rule(root);
+  if (auto node = root.find("link")) request.link = read_link(*node, request.ratio_rule);
+  if (auto node = root.find("nccl")) request.nccl = settled(*node, read_nccl(*node));
   if (auto node = root.find("nccl_sweep")) {
-    config.nccl_sweep = read_nccl_sweep(*node, root.find("nccl"));
+    request.nccl_sweep = read_nccl_sweep(*node, root.find("nccl"));
   }
   if (auto node = root.find("accumulation")) {
-    config.accumulation = small_integer(*node, 1, kMaxIterations);
+    request.accumulation = small_integer(*node, 1, kMaxIterations);
   }
-  if (auto node = root.find("grad_dtype")) config.grad_dtype = read_grad_dtype(*node);
+  if (auto node = root.find("grad_dtype")) request.grad_dtype = read_grad_dtype(*node);
   if (auto node = root.find("placement"))
-    config.placement = one_of(*node, "placement", {"spread", "packed"});
-  if (auto node = root.find("buffers"))
-    config.buffers = one_of(*node, "buffers", {"slice", "copy"});
-  if (auto node = root.find("iterations")) config.iterations = read_iterations(*node);
-  if (auto node = root.find("search")) config.search = one_of(*node, "search", {"replay", "model"});
-  if (auto node = root.find("budget")) config.budget_ns = duration(*node);
+    request.placement = mode_from<Placement>(*node, "placement");
+  if (auto node = root.find("buffers")) request.buffers = mode_from<BufferMode>(*node, "buffers");
+  if (auto node = root.find("iterations")) request.iterations = read_iterations(*node);
+  if (auto node = root.find("search")) request.search = mode_from<SearchMode>(*node, "search");
+  if (auto node = root.find("budget")) request.budget_ns = duration(*node);
   if (auto node = root.find("seed")) {
-    config.seed = static_cast<std::uint64_t>(node->as_integer(0));
+    request.seed = static_cast<std::uint64_t>(node->as_integer(0));
   }
-  if (auto node = root.find("deadline")) config.deadline_ns = duration(*node);
-  if (auto node = root.find("graphs")) config.graphs = node->as_bool();
-  if (auto node = root.find("activity")) config.activity = node->as_bool();
+  if (auto node = root.find("deadline")) request.deadline_ns = duration(*node);
+  if (auto node = root.find("graphs")) request.graphs = node->as_bool();
+  if (auto node = root.find("activity")) request.activity = node->as_bool();
   if (auto node = root.find("nvtx")) {
-    config.nvtx = one_of(*node, "NVTX level", nvtx_levels());
+    request.nvtx = mode_from<RangeLevel>(*node, "NVTX level");
   }
 }
 
@@ -167,47 +171,48 @@ std::map<std::string, std::vector<ChoiceConfig>> detail::read_strategies_by_comp
   return lists;
 }
 
-void check_case_count(const RunConfig& config) {
+void check_case_count(const RunRequest& request) {
+  std::size_t world_sizes = request.flags.swept_ranks.size();
+  if (world_sizes == 0 && request.ranks) world_sizes = request.ranks->numbers.size();
   std::size_t pairs = 0;
-  for (const ChoiceConfig& compressor : config.compressors) {
-    const auto own = config.strategies_by_compressor.find(compressor.id);
+  for (const ChoiceConfig& compressor : named_or_none(request.compressors)) {
+    const auto own = request.strategies_by_compressor.find(compressor.id);
     pairs +=
-        (own == config.strategies_by_compressor.end() ? config.strategies : own->second).size();
+        (own == request.strategies_by_compressor.end() ? request.strategies : own->second).size();
   }
   // The product could overflow an integer, and a double is exact enough to compare with the limit.
-  const double cases = static_cast<double>(config.workloads.size()) * static_cast<double>(pairs) *
-                       static_cast<double>(config.ranks.size()) *
-                       static_cast<double>(1 + config.nccl_sweep.size());
+  const double cases = static_cast<double>(request.workloads.size()) * static_cast<double>(pairs) *
+                       static_cast<double>(std::max<std::size_t>(world_sizes, 1)) *
+                       static_cast<double>(1 + request.nccl_sweep.size());
   if (cases > kMaxCases) {
     throw InputError(
         fmt::format("workloads x strategies x compressors x ranks{} make {} cases, expected at "
                     "most {}; split the config",
-                    config.nccl_sweep.empty() ? "" : " x settings of NCCL", cases, kMaxCases));
+                    request.nccl_sweep.empty() ? "" : " x settings of NCCL", cases, kMaxCases));
   }
 }
 
-RunConfig::Compute detail::read_compute(const Node& node, const std::filesystem::path& directory,
-                                        const ConfigVocabulary& vocabulary) {
+ComputeRequest detail::read_compute(const Node& node, const std::filesystem::path& directory,
+                                    const ConfigVocabulary& vocabulary) {
   node.allow_keys(keys_inside("compute"));
-  RunConfig::Compute compute;
-  if (auto mode = node.find("mode"))
-    compute.mode = one_of(*mode, "compute mode", {"timed", "gemm"});
+  ComputeRequest compute;
+  if (auto mode = node.find("mode")) compute.mode = mode_from<ComputeMode>(*mode, "compute mode");
   if (auto accelerator = node.find("accelerator")) {
     compute.accelerator = detail::read_accelerator(*accelerator, vocabulary, directory);
   }
   if (auto precision = node.find("precision")) {
-    compute.precision = one_of(*precision, "precision", {"fp32", "tf32", "bf16", "fp16", "mixed"});
+    compute.precision = mode_from<Precision>(*precision, "precision");
   }
   if (auto priority = node.find("priority")) {
-    compute.priority = one_of(*priority, "priority", {"normal", "high", "equal", "own"});
+    compute.priority = mode_from<StreamPriority>(*priority, "priority");
   }
   if (auto convolutions = node.find("convolutions")) {
-    compute.convolutions = one_of(*convolutions, "way to run convolutions", {"cudnn", "gemm"});
+    compute.convolutions = mode_from<ConvolutionMode>(*convolutions, "way to run convolutions");
   }
   if (auto compressors = node.find("compressors")) {
     compute.simulated_compressors =
         one_of(*compressors, "way to run compressors", {"real", "simulated"}) == "simulated";
-    if (compute.simulated_compressors && compute.mode != "timed")
+    if (compute.simulated_compressors && compute.mode == ComputeMode::kGemm)
       compressors->fail(
           "simulated compressors need simulated layers: set `mode: timed`, or leave this key out");
   }
@@ -268,30 +273,29 @@ bool names_all_strategies(const Node& root) {
   return std::any_of(node.as_list().begin(), node.as_list().end(), detail::is_all);
 }
 
-RunConfig load_run_config(const std::filesystem::path& file, const ConfigVocabulary& vocabulary) {
-  return run_config_from(parse_file(file, kConfigLimits), file, vocabulary);
-}
-
-RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
-                          const ConfigVocabulary& vocabulary) {
+RunRequest run_request_from(const Node& root, const std::filesystem::path& source,
+                            const ConfigVocabulary& vocabulary) {
   check_config_keys(ConfigReader::kRun, root);
   const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
-  RunConfig config;
-  config.source = source;
-  config.name = detail::read_name(root.at("name"));
-  config.workloads = detail::read_workloads(root.at("workloads"), directory, vocabulary);
-  config.strategies = detail::read_strategies(root.at("strategies"), directory, vocabulary);
+  RunRequest request;
+  request.source = source;
+  request.name = detail::read_name(root.at("name"));
+  request.workloads = detail::read_workloads(root.at("workloads"), directory, vocabulary);
+  request.has_layer_shapes = std::ranges::all_of(
+      request.workloads, [](const WorkloadConfig& job) { return job.profile.empty(); });
+  request.strategies = detail::read_strategies(root.at("strategies"), directory, vocabulary);
+  request.all_strategies = names_all_strategies(root);
   if (auto node = root.find("compressors")) {
-    config.compressors = detail::read_compressors(*node, vocabulary);
+    request.compressors = detail::read_compressors(*node, vocabulary);
   }
-  config.strategies_by_compressor =
-      detail::read_strategies_by_compressor(root, directory, vocabulary, config.compressors);
-  if (auto node = root.find("ranks"); node && !detail::is_all(*node))
-    config.ranks = detail::read_ranks(*node);
-  read_settings(root, directory, vocabulary, config);
+  request.strategies_by_compressor = detail::read_strategies_by_compressor(
+      root, directory, vocabulary, named_or_none(request.compressors));
+  if (auto node = root.find("ranks"))
+    request.ranks = detail::is_all(*node) ? RankChoice{} : RankChoice{detail::read_ranks(*node)};
+  read_settings(root, directory, vocabulary, request);
   return with_location(root.at("workloads"), "", [&] {
-    check_case_count(config);
-    return config;
+    check_case_count(request);
+    return request;
   });
 }
 

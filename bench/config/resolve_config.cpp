@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/config/resolve_config.hpp"
+
+#include "bench/config/config_keys.hpp"
+#include "bench/core/add_if_new.hpp"
+#include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+using ConfigNotes = std::vector<std::string>;
+
+bool runs_on_gpus(const RunRequest& request) { return is_gpu(device_of(request)); }
+
+// Returns the number of ranks of a run that takes all there are.
+int all_ranks(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
+  const RunFlags& flags = request.flags;
+  if (machine.launched_ranks) return *machine.launched_ranks;
+  if (flags.ranks) return *flags.ranks;
+  if (!flags.swept_ranks.empty()) return std::ranges::max(flags.swept_ranks);
+  if (!runs_on_gpus(request)) return kDefaultRanks;
+  if (machine.gpus) return machine.gpus->count;
+  add_if_new(notes, fmt::format("a dry run finds no GPUs, so it assumes {}: give yours with "
+                                "--ranks",
+                                kDefaultRanks));
+  return kDefaultRanks;
+}
+
+// Returns whether --device takes the job from CPUs, or from an emulated link, to real GPUs.
+bool is_moved_to_gpus(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
+  if (request.flags.device != DeviceKind::kCuda) return false;
+  if (request.device != DeviceKind::kCuda) return true;
+  // A single GPU needs its config's emulated link, which only several ranks replace.
+  return request.link && all_ranks(request, machine, notes) > 1;
+}
+
+void check_enough_gpus(const RunRequest& request, const MachineFacts& machine, int ranks) {
+  const bool takes_own_gpus = machine.gpus && !machine.launched_ranks && !request.flags.ranks;
+  if (!takes_own_gpus || ranks <= machine.gpus->count) return;
+  throw InputError(fmt::format(
+      "{} asks for a case with {} ranks, but this host has {}: change `ranks`, or start that many "
+      "with a launcher (docs/clusters.md)",
+      request.source.string(), ranks, counted(machine.gpus->count, "GPU")));
+}
+
+std::vector<int> ranks_for(const RunRequest& request, const MachineFacts& machine, bool is_moved,
+                           ConfigNotes& notes) {
+  if (!request.flags.swept_ranks.empty()) return request.flags.swept_ranks;
+  const bool emulates_peers = runs_on_gpus(request) && request.link && request.link->ranks > 0;
+  const RankChoice asked =
+      request.ranks.value_or(emulates_peers ? RankChoice{.numbers = {1}} : RankChoice{});
+  if (asked.numbers.size() > 1) {
+    if (is_moved) check_enough_gpus(request, machine, std::ranges::max(asked.numbers));
+    return asked.numbers;
+  }
+  const bool takes_all = asked.is_all() || is_moved || request.flags.ranks;
+  return takes_all ? std::vector{all_ranks(request, machine, notes)} : asked.numbers;
+}
+
+std::optional<RunConfig::Link> link_for(const RunRequest& request, int ranks, bool is_moved,
+                                        ConfigNotes& notes) {
+  if (!request.link) return std::nullopt;
+  RunConfig::Link link = *request.link;
+  const bool suits_one_gpu = link.ranks > 0 || link.only_on_one_host || link.only_on_one_gpu;
+  if (runs_on_gpus(request) && ranks == 1 && suits_one_gpu) {
+    link.ranks = std::max(link.ranks, 2);
+    if (is_moved) {
+      notes.push_back(fmt::format("--device cuda: one GPU stands for {} ranks on the emulated link",
+                                  link.ranks));
+    }
+    return link;
+  }
+  if (link.only_on_one_gpu) return std::nullopt;
+  if (!is_moved) return link;
+  notes.emplace_back("--device cuda runs without the emulated link");
+  return std::nullopt;
+}
+
+bool lacks_shapes_for_gpus(const RunRequest& request) {
+  return runs_on_gpus(request) && request.compute_on_gpus &&
+         request.compute_on_gpus->mode == ComputeMode::kGemm && !request.has_layer_shapes;
+}
+
+Precision precision_for(const RunRequest& request, const MachineFacts& machine, int ranks) {
+  const bool is_real = compute_mode_of(request) == ComputeMode::kGemm;
+  const Precision usual = is_real ? Precision::kMixed : Precision::kFp32;
+  const Precision of_keys = requested_compute(request).precision.value_or(usual);
+  const bool has_flag = is_real && request.flags.arithmetic;
+  const Precision asked = has_flag ? *request.flags.arithmetic : of_keys;
+  if (has_flag && !runs_on_gpus(request) && asked != Precision::kFp32) {
+    throw InputError(
+        fmt::format("--arithmetic {}: CPUs run their GEMMs in fp32; add --device cuda, or --gpu "
+                    "for modeled layer times",
+                    name_of(asked)));
+  }
+  if (asked != Precision::kMixed) return asked;
+  if (!runs_on_gpus(request)) return Precision::kFp32;
+  const bool lacks_bf16 = machine.gpus && machine.gpus->first_without_bf16.value_or(ranks) < ranks;
+  return lacks_bf16 ? Precision::kFp16 : Precision::kBf16;
+}
+
+// GPUs get the layers, the precision and the priorities of a training in PyTorch.
+RunConfig::Compute compute_for(const RunRequest& request, const MachineFacts& machine, int ranks,
+                               ConfigNotes& notes) {
+  if (lacks_shapes_for_gpus(request)) {
+    notes.emplace_back(
+        "the layers are simulated on the GPUs, because a workload has no shapes of its layers");
+  }
+  const ComputeRequest& asked = requested_compute(request);
+  const auto usual = runs_on_gpus(request) ? StreamPriority::kOwn : StreamPriority::kNormal;
+  return {.mode = compute_mode_of(request),
+          .accelerator = accelerator_of(request),
+          .precision = precision_for(request, machine, ranks),
+          .priority = asked.priority.value_or(usual),
+          .convolutions = asked.convolutions,
+          .simulated_compressors = asked.simulated_compressors,
+          .compressor_costs = asked.compressor_costs};
+}
+
+std::vector<RunConfig::Nccl> supported_sweep(const RunRequest& request, const GpuFacts& gpus,
+                                             ConfigNotes& notes) {
+  std::vector<RunConfig::Nccl> kept;
+  std::string why;
+  for (std::size_t i = 0; i < request.nccl_sweep.size(); ++i) {
+    const auto lacked = std::ranges::find_if(gpus.unsupported_settings, [&](const auto& setting) {
+      return setting.first == request.nccl_sweep[i];
+    });
+    if (lacked == gpus.unsupported_settings.end()) {
+      kept.push_back(request.nccl_sweep[i]);
+      continue;
+    }
+    why = lacked->second;
+    notes.push_back(fmt::format("setting {} of 'nccl_sweep' is left out, because {}", i + 1, why));
+  }
+  if (!kept.empty() || why.empty()) return kept;
+  throw UnsupportedError(
+      fmt::format("{}: in 'nccl_sweep', {}: {}", request.source.string(), why, kLaterNcclRemedy));
+}
+
+void check_collective(const RunRequest& request) {
+  const DeviceKind device = device_of(request);
+  const std::string expected = collective_library(device);
+  if (request.flags.device || request.collective.value_or(expected) == expected) return;
+  throw InputError(fmt::format("{}: 'collective: {}' does not go with 'device: {}', expected {}",
+                               request.source.string(), request.collective.value_or(expected),
+                               name_of(device), expected));
+}
+
+}  // namespace
+
+DeviceKind device_of(const RunRequest& request) {
+  return request.flags.device.value_or(request.device.value_or(DeviceKind::kCpu));
+}
+
+const ComputeRequest& requested_compute(const RunRequest& request) {
+  if (!runs_on_gpus(request) || !request.compute_on_gpus || lacks_shapes_for_gpus(request))
+    return request.compute;
+  return *request.compute_on_gpus;
+}
+
+ComputeMode compute_mode_of(const RunRequest& request) {
+  const ComputeRequest& asked = requested_compute(request);
+  if (asked.mode) return *asked.mode;
+  const auto has_arithmetic = [](const WorkloadConfig& job) { return !job.arithmetic.empty(); };
+  const bool asks_for_modeled_times = asked.accelerator || asked.simulated_compressors ||
+                                      std::ranges::any_of(request.workloads, has_arithmetic);
+  if (asks_for_modeled_times || !request.has_layer_shapes) return ComputeMode::kTimed;
+  return runs_on_gpus(request) ? ComputeMode::kGemm : request.mode_on_cpus;
+}
+
+std::string accelerator_of(const RunRequest& request) {
+  return requested_compute(request).accelerator.value_or(RunConfig::Compute().accelerator);
+}
+
+ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& machine,
+                              const WorkloadFacts& workloads) {
+  check_collective(request);
+  ConfigNotes notes;
+  RunConfig config;
+  static_cast<RunKeys&>(config) = request;
+  config.device = device_of(request);
+  const bool is_moved = is_moved_to_gpus(request, machine, notes);
+  config.ranks = ranks_for(request, machine, is_moved, notes);
+  const int most_ranks = std::ranges::max(config.ranks);
+  config.link = link_for(request, most_ranks, is_moved, notes);
+  config.compute = compute_for(request, machine, most_ranks, notes);
+  // Over an emulated link, a run skips these settings with any NCCL.
+  if (machine.gpus && !config.link)
+    config.nccl_sweep = supported_sweep(request, *machine.gpus, notes);
+  config.nvtx = request.nvtx.value_or(RangeLevel::kOff);
+  config.is_profiled = !request.nvtx && machine.is_under_profiler;
+
+  config.grad_dtype = request.grad_dtype.value_or(workloads.grad_dtype);
+  const auto& compressors =
+      workloads.compressors.empty() ? request.compressors : workloads.compressors;
+  if (!compressors.empty()) config.compressors = compressors;
+  // `--compressor` may have replaced a compressor, and the stored config must be valid.
+  std::erase_if(config.strategies_by_compressor, [&](const auto& pair) {
+    return std::ranges::count(config.compressors, pair.first, &ChoiceConfig::id) == 0;
+  });
+  return {std::move(config), std::move(notes)};
+}
+
+RunConfig on_several_hosts(RunConfig config) {
+  if (config.link && config.link->only_on_one_host) config.link.reset();
+  return config;
+}
+
+RunRequest request_to_repeat(const RunConfig& config) {
+  RunRequest request;
+  static_cast<RunKeys&>(request) = config;
+  request.compressors = config.compressors;
+  request.grad_dtype = config.grad_dtype;
+  request.device = config.device;
+  request.ranks = RankChoice{config.ranks};
+  const RunConfig::Compute& compute = config.compute;
+  request.compute = {.mode = compute.mode,
+                     .accelerator = compute.accelerator,
+                     .precision = compute.precision,
+                     .priority = compute.priority,
+                     .convolutions = compute.convolutions,
+                     .simulated_compressors = compute.simulated_compressors,
+                     .compressor_costs = compute.compressor_costs};
+  // A config does not say whether "off" was chosen, so a profiler still gets its ranges.
+  if (config.nvtx != RangeLevel::kOff) request.nvtx = config.nvtx;
+  return request;
+}
+
+RunConfig run_config_from(const Node& root, const std::filesystem::path& source,
+                          const ConfigVocabulary& vocabulary) {
+  return resolve_config(run_request_from(root, source, vocabulary), {}).config;
+}
+
+RunConfig load_run_config(const std::filesystem::path& file, const ConfigVocabulary& vocabulary) {
+  return run_config_from(parse_file(file, kConfigLimits), file, vocabulary);
+}
+
+}  // namespace mergewise
