@@ -157,6 +157,14 @@ def test_it_takes_the_costs_of_a_hierarchical_exchange_from_a_profile(program, m
     assert dry(program, make_config(workloads=[{"profile": "p.json"}], compressors=["int4"]))["cases"] == 5
 
 
+def test_gpus_keep_a_list_of_ranks(program, make_config):
+    words = (make_config(ranks=[2, 4]), "--device", "cuda")
+    for flags in ([], ["--ranks", 8]):
+        assert dry(program, *words, *flags)["config"]["ranks"] == [2, 4]
+    done = program.run("run", *words, "--ranks", 2, "--dry-run")
+    assert done.returncode == 2 and "a case with 4 ranks, but there are 2" in done.stderr
+
+
 def test_gpu_means_cuda_and_only_several_ranks_replace_the_link_of_one_gpu(program):
     alone, several = (dry(program, "one_gpu", "--device", "GPU", "--ranks", ranks)["config"] for ranks in (1, 4))
     assert alone["device"] == several["device"] == "cuda"

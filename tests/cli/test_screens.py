@@ -118,12 +118,6 @@ def test_a_page_of_two_results_has_a_name_of_its_own(program: Any, tmp_path: Pat
     assert [page.name for page in tmp_path.rglob("*.html")] == ["joint-report.html"]
 
 
-def test_gpus_say_that_they_ignore_a_list_of_ranks(program: Any, make_config: Any) -> None:
-    flags = ["run", make_config(ranks=[2, 4]), "--device", "cuda", "--dry-run"]
-    assert "add --ranks 2,4" in program.run(*flags, "--ranks", 4).stderr
-    assert "ignores" not in program.run(*flags, "--ranks", "2,4").stderr
-
-
 def test_results_without_a_common_case_are_no_regression(program: Any, make_config: Any, tmp_path: Path) -> None:
     for name in ("vision", "speech"):
         assert program.run("run", make_config(name, strategies=["ddp"]), "-o", tmp_path / name).returncode == 0
