@@ -147,7 +147,7 @@ void read_head(const Node& root, const std::filesystem::path& file, Workload& wo
   const auto slowed = root.find("includes_slowdown");
   workload.includes_slowdown =
       slowed ? slowed->as_bool() : workload.times_from.ends_with("with communication beside it");
-  // Exports and imports name their device only in the source, which older builds can read.
+  // Exports and imports name their device only in the source.
   const auto on_cpu = root.find("measured_on_cpu");
   workload.measured_on_cpu = on_cpu ? on_cpu->as_bool() : names_a_cpu(workload.times_from);
 }

@@ -8,6 +8,7 @@
 #include "bench/result/output_checks.hpp"
 #include "bench/result/report_page.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_reader.hpp"
 #include "bench/tools/advice/stored/stored_result.hpp"
 #include "bench/tools/traces/diagnosis/diagnose_arguments.hpp"
 #include "bench/tools/traces/diagnosis/trace_diagnosis.hpp"

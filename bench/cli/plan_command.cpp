@@ -22,13 +22,13 @@
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_reader.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/deepspeed.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/tools/advice/simulated/measured_advice.hpp"
-#include "bench/tools/advice/stored/stored_result.hpp"
 #include "bench/tools/plan_export/ddp_reducer.hpp"
 #include "bench/tools/plan_export/export_ddp.hpp"
 #include "bench/tools/plan_export/export_horovod.hpp"
@@ -36,6 +36,7 @@
 #include "bench/tools/simulator/assumptions.hpp"
 #include "bench/tools/simulator/simulation.hpp"
 #include "bench/tools/simulator/simulation_notes.hpp"
+#include "bench/verdict/decide.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -158,9 +159,9 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   print_notes(simulation.notes);
   const Result result = simulate(simulation, 1);
   const CaseRecord& record = result.cases.front();
-  if (record.status != CaseStatus::kOk) throw UnsupportedError(record.reason);
+  if (record.outcome.status != CaseStatus::kOk) throw UnsupportedError(record.outcome.reason);
   const Job job = resolve_job(simulation, {simulation.workloads.data(), nullptr,
-                                           simulation.networks.data(), record.ranks, nullptr});
+                                           simulation.networks.data(), record.job.ranks, nullptr});
   const std::string& finding = simulation.fit.finding;
   std::vector<std::string> assumed{finding.empty() ? "" : finding + ".",
                                    assumptions_of(job, simulation.fit),
@@ -171,7 +172,7 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   const std::string doubt = doubt_of(simulation, simulation.workloads[0]);
   if (!doubt.empty()) fmt::print(stderr, "{}", wrapped_line(doubt));
   if (const std::string text = implausible_text(simulation.fit); !text.empty()) print_notes({text});
-  return result.profiles.at(record.profile);
+  return result.profiles.at(record.set.profile);
 }
 
 // Only a plan of the built-in `horovod` has a cycle. A command may have taken its name.
@@ -225,8 +226,8 @@ void follow_unused_parameters(PlanArguments& arguments, const Profile& profile,
 
 void export_measured_size(const PlanArguments& arguments, const CaseRecord& record,
                           const Profile& profile) {
-  Options options = record.options;
-  for (const auto& [name, value] : record.tuned.values()) options.set(name, value);
+  Options options = record.choice.options;
+  for (const auto& [name, value] : record.planned.tuned.values()) options.set(name, value);
   const SizeExport own = export_size(arguments.export_for, profile, options, true);
   print_notes(own.notes);
   print_plan(arguments, own.options, own.planned, TimeModel(profile), profile, *own.document);
@@ -252,16 +253,17 @@ ExitCode plan_of_result(PlanArguments arguments) {
   const Options options = parse_strategy_options(arguments.options);
   if (exports_a_size(arguments.export_for)) arguments = with_size_strategy(arguments);
   if (arguments.strategy.empty()) arguments.strategy = implied_strategy(options);
-  const Result result = finished_result(*file);
+  const Result result = read_with_verdict(*file);
   const CaseRecord& record = measured_case(
       result,
       {arguments.strategy, options, arguments.compressor, arguments.ratios, arguments.flags},
       file->string());
-  const Profile& profile = result.profiles.at(record.profile);
-  if (record.status == CaseStatus::kFailed) print_notes({"this case failed: " + record.reason});
-  if (record.ratio_fit && record.ratio_fit->is_artificial())
+  const Profile& profile = result.profiles.at(record.set.profile);
+  if (record.outcome.status == CaseStatus::kFailed)
+    print_notes({"this case failed: " + record.outcome.reason});
+  if (record.job.ratio_fit && record.job.ratio_fit->is_artificial())
     print_notes({"this plan is for a slowed link or scaled layer times, which no training has"});
-  if (std::ranges::count(record.flags, kTooLargeToTrainFlag) > 0)
+  if (record.outcome.flags.has(Flag::kTooLargeToTrain))
     print_notes(
         {"this plan is for a batch that would not fit into the GPU's memory in a training"});
   if (exports_a_size(arguments.export_for)) {
@@ -270,26 +272,26 @@ ExitCode plan_of_result(PlanArguments arguments) {
   }
   const bool for_ddp = arguments.export_for == "ddp";
   const MergePlan plan =
-      arguments.export_for.empty() ? record.plan : without_zero_waits(record.plan);
-  if (for_ddp && !suits_training(plan, record.compressor != "none")) {
+      arguments.export_for.empty() ? record.planned.plan : without_zero_waits(record.planned.plan);
+  if (for_ddp && !suits_training(plan, record.set.compressor != "none")) {
     throw InputError(
         fmt::format("the plan of '{}' cannot be given to DDP, whose buckets are sent whole when "
                     "they are ready: "
                     "take a plan like that of 'optimal'",
-                    record.strategy));
+                    record.choice.strategy));
   }
-  const bool finds_unused = record.options.is_word(kFindUnused, "true");
+  const bool finds_unused = record.choice.options.is_word(kFindUnused, "true");
   if (!finds_unused && (arguments.find_unused || (for_ddp && profile.find_unused_parameters))) {
     throw InputError(
         fmt::format("this plan of '{}' was not made for find_unused_parameters=True, with which "
                     "DDP builds other "
                     "buckets: make one with --model and --find-unused-parameters",
-                    record.strategy));
+                    record.choice.strategy));
   }
   arguments.find_unused = finds_unused;
-  ReadyPlan own{record.strategy, plan};
-  own.options = record.options;
-  own.plan.tuned = record.tuned;
+  ReadyPlan own{record.choice.strategy, plan};
+  own.options = record.choice.options;
+  own.plan.tuned = record.planned.tuned;
   print_ready_plan(arguments, own, profile, for_ddp);
   return ExitCode::kOk;
 }

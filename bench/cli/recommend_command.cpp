@@ -110,24 +110,23 @@ void write_advice(const Result& result, const Recommendation& found,
                   const RecommendationFiles& files) {
   back_up_with_timestamp({files.plan, files.profile});  // A training job may use them.
   for (auto [key, profile] : result.profiles) {
-    profile.batch = result.cases.front().batch;
+    profile.batch = result.cases.front().job.batch;
     write_file(files.profile, to_json(profile).dump(2) + "\n");
   }
   if (found.advised) {
     const CaseRecord& best = *found.advised;
-    const PlannedCase planned{best.plan, best.options, best.predicted, best.optimal_ns,
-                              best.bound_ns};
-    const nlohmann::json document = plan_document(planned, result.profiles.at(best.profile));
+    const Profile& profile = result.profiles.at(best.set.profile);
+    const PlannedCase planned{best.planned.plan, best.choice.options,
+                              predict(TimeModel(profile), best.planned.plan),
+                              best.predicted.optimal_ns, best.predicted.bound_ns};
+    const nlohmann::json document = plan_document(planned, profile);
     write_file(files.plan, document.dump(2) + "\n");
   }
 }
 
-void add_to_result(const Result& result, const nlohmann::json& advice,
-                   const RecommendationFiles& files) {
-  nlohmann::json document = to_json(result);
-  document["recommendation"] = advice;
-  write_file(files.result,
-             document.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
+void add_to_result(Result result, const nlohmann::json& advice, const RecommendationFiles& files) {
+  *result.recommendation = advice;
+  write_result(files.result, result);
 }
 
 std::string table_output(const Result& result, const Recommendation& found,
@@ -159,7 +158,8 @@ ExitCode conclude(const ResultWriter& writer, const RunConfig& config,
   if (found.advised) {
     found.undecided =
         result.advice->value("/settings/0/advised"_json_pointer, nlohmann::json()).is_null();
-    found.caps = caps_for_ddp(found.advised->plan, result.profiles.at(found.advised->profile));
+    found.caps =
+        caps_for_ddp(found.advised->planned.plan, result.profiles.at(found.advised->set.profile));
   }
   nlohmann::json advice = recommendation_json(found, files);
   advice["device"] = name_of(config.device);

@@ -5,12 +5,14 @@
 #include "bench/cli/run/launches.hpp"
 #include "bench/cli/run/run_advisor.hpp"
 #include "bench/measure/session/result_text.hpp"
+#include "bench/measure/terminal/costs_text.hpp"
 #include "bench/result/result_reader.hpp"
 #include "bench/tools/advice/advice_text.hpp"
 #include "bench/tools/advice/simulated/simulation_text.hpp"
 #include "bench/tools/advice/stored/stored_result.hpp"
 #include "bench/tools/recommend/recommendation.hpp"
 #include "bench/verdict/case_rows.hpp"
+#include "bench/verdict/decide.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -39,12 +41,14 @@ std::filesystem::path file_to_print(const std::filesystem::path& path) {
   return path / "result.json";
 }
 
-std::string measured_text(const Result& result, bool is_summary) {
+std::string measured_text(const Result& result, const std::filesystem::path& file,
+                          bool is_summary) {
   const bool is_recommendation = result.name == kRecommendationName;
   Screen screen = is_recommendation ? recommendation_screen(result) : result_screen(result);
   if (!is_summary) {
+    const std::string costs = is_recommendation ? "" : costs_text(result, file);
     return screen_text(
-        screen, result_details(result, advice_text(*result.advice, AdviceLength::kBrief), ""));
+        screen, result_details(result, advice_text(*result.advice, AdviceLength::kBrief), costs));
   }
   screen.advice = asked_advice(result, false, owner_of_stored(result.name));
   return screen_text(screen);
@@ -57,7 +61,8 @@ ExitCode print_result(const std::filesystem::path& path, const std::string& form
                    {.format = format == kSummary ? "table" : format, .verbose = format == "table"});
     return ExitCode::kOk;
   }
-  const Result result = finished_result(file);
+  Result result = read_with_verdict(file);
+  complete_advice(result, file);
   if (!result.complete)
     print_notes({file.string() + " is not complete, because its run stopped early"});
   if (format == "json") {
@@ -67,7 +72,7 @@ ExitCode print_result(const std::filesystem::path& path, const std::string& form
   } else if (result.simulated) {
     fmt::print("{}", simulation_text(result, format != kSummary));
   } else {
-    fmt::print("{}", measured_text(result, format == kSummary));
+    fmt::print("{}", measured_text(result, file, format == kSummary));
   }
   return ExitCode::kOk;
 }

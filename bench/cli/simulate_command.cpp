@@ -150,14 +150,16 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
     throw BackendError(all_skipped_text(result, directory.saved() ? "" : directory.file("result"),
                                         remedy_for_skipped(DeviceKind::kCpu, result.cases)));
   }
-  if (std::ranges::count(result.cases, CaseStatus::kOk, &CaseRecord::status) == 0) {
+  if (count_with(result.cases, CaseStatus::kOk) == 0) {
     throw UnsupportedError(fmt::format("{}: no case could be simulated: {}",
                                        arguments.config.empty() ? config.name : arguments.config,
-                                       result.cases.front().reason));
+                                       result.cases.front().outcome.reason));
   }
   if (arguments.report) write_report_page(directory.file("result"), arguments.format);
-  const auto failed = std::ranges::find(result.cases, CaseStatus::kFailed, &CaseRecord::status);
-  if (failed != result.cases.end()) throw BackendError(failed->reason);
+  const auto failed =
+      std::ranges::find(result.cases, CaseStatus::kFailed,
+                        [](const CaseRecord& record) { return record.outcome.status; });
+  if (failed != result.cases.end()) throw BackendError(failed->outcome.reason);
   return ExitCode::kOk;
 }
 

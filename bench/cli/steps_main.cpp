@@ -90,9 +90,8 @@ std::string output_obstacle(const std::filesystem::path& out, const RunConfig& c
 
 void note_slow_interleaving(const RunSettings& settings, const std::vector<std::size_t>& selected) {
   const std::vector<CaseSet> singles = list_single_cases(settings);
-  std::set<std::string> sets;
-  for (const std::size_t i : selected)
-    sets.insert(id_of(*singles[i].job, singles[i].ranks, singles[i].compressor));
+  std::set<SetKey> sets;
+  for (const std::size_t i : selected) sets.insert(singles[i].key());
   if (sets.size() < 2) return;
   print_notes(
       {"random interleaving verifies a case again after each change of the model or the "

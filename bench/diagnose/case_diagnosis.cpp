@@ -10,7 +10,6 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 namespace mergewise {
@@ -28,10 +27,11 @@ std::vector<Candidate> candidates_of(const CasesOfProfile& set) {
   if (!model.has_transfer_cost()) return {};
   KnownPlans known =
       known_plans(std::vector<const CaseRecord*>(set.cases.begin(), set.cases.end()));
-  if (known.best.empty() && set.cases.front()->optimal_ns) {
-    known.best = set.cases.front()->optimal_ends = optimal_ends(model).value_or(known.best);
+  if (known.best.empty() && set.cases.front()->predicted.optimal_ns) {
+    known.best = set.cases.front()->predicted.optimal_ends =
+        optimal_ends(model).value_or(known.best);
   }
-  return predicted_candidates(model, set.cases.front()->compressor, {}, std::move(known));
+  return predicted_candidates(model, set.cases.front()->set.compressor, {}, std::move(known));
 }
 
 // Combines the compressor and the costs of `other` with the layer times of `profile`. The layer
@@ -46,7 +46,8 @@ CompressorChoice with_compressor_of(const CasesOfProfile& other, Profile profile
   profile.all_gather = theirs.all_gather;
   profile.all_to_all = theirs.all_to_all;
   profile.slowdown_ns_per_byte = theirs.slowdown_ns_per_byte;
-  CompressorChoice choice{other.cases.front()->compressor, TimeModel(profile), other.candidates};
+  CompressorChoice choice{other.cases.front()->set.compressor, TimeModel(profile),
+                          other.candidates};
   for (Candidate& candidate : choice.candidates)
     candidate.step_ns = predict_iteration(choice.model, candidate.ends);
   return choice;
@@ -56,7 +57,7 @@ CompressorChoices choices_of(const CasesOfProfile& set, const std::vector<CasesO
                              bool simulated) {
   const Profile& profile = *set.profile;
   CompressorChoices choices{
-      profile, {set.cases.front()->compressor, TimeModel(profile), set.candidates}, {}};
+      profile, {set.cases.front()->set.compressor, TimeModel(profile), set.candidates}, {}};
   bool has_dense = profile.compressor == "none";
   for (const CasesOfProfile& other : setting) {
     if (&other == &set || other.profile->tensors.size() != profile.tensors.size()) continue;
@@ -150,7 +151,7 @@ nlohmann::json diagnosis_of(const CaseRecord& record, const CompressorChoices& c
     const Nanoseconds other = exposure.exposed_ns - exposure.communication();
     text = fmt::format("{} exposed{}{}. Main cause: {}.",
                        time_and_share(exposure.communication(), exposed.step_ns),
-                       which_buckets(buckets, record.plan.ends().size()),
+                       which_buckets(buckets, record.planned.plan.ends().size()),
                        other > exposure.communication() / 10
                            ? ", and " + human_time(other) + " of other stalls"
                            : "",
@@ -173,20 +174,18 @@ nlohmann::json diagnosis_of(const CaseRecord& record, const CompressorChoices& c
 
 void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Profile>& profiles,
                     bool simulated) {
-  using SettingKey = std::tuple<CaseRecord::WorkloadKey, std::string, std::string, double, int>;
-  std::map<SettingKey, std::vector<CasesOfProfile>> settings;
+  std::map<JobKey, std::vector<CasesOfProfile>> jobs;
   for (CaseRecord& record : cases) {
-    const auto found = profiles.find(record.profile);
+    const auto found = profiles.find(record.set.profile);
     if (found == profiles.end() || !has_timeline(record, simulated)) continue;
-    auto& sets = settings[{record.workload_key(), record.accelerator, record.cluster, record.gbps,
-                           record.ranks}];
+    auto& sets = jobs[key_of(record.job)];
     auto set = std::find_if(sets.begin(), sets.end(), [&](const CasesOfProfile& known) {
       return known.profile == &found->second;
     });
     if (set == sets.end()) set = sets.insert(set, {&found->second, {}, {}});
     set->cases.push_back(&record);
   }
-  for (auto& [setting, sets] : settings) {
+  for (auto& [job, sets] : jobs) {
     for (CasesOfProfile& set : sets) set.candidates = candidates_of(set);
     for (const CasesOfProfile& set : sets) {
       const CompressorChoices choices = choices_of(set, sets, simulated);

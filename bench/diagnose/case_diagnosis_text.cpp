@@ -60,16 +60,17 @@ struct NamedCase {
 std::vector<std::vector<NamedCase>> diagnosed_sets(std::span<const CaseRecord> cases,
                                                    std::span<const CaseRow> rows) {
   const auto time = [](const NamedCase& named) {
-    return named.record->summary ? named.record->summary->median
-                                 : named.at("step_ns").get<double>();
+    return named.record->timed.summary ? named.record->timed.summary->median
+                                       : named.at("step_ns").get<double>();
   };
   std::vector<std::vector<NamedCase>> sets;
   for (std::size_t begin = 0, end = 0; begin < cases.size(); begin = end) {
-    while (end < cases.size() && cases[end].profile == cases[begin].profile) ++end;
+    while (end < cases.size() && cases[end].set.profile == cases[begin].set.profile) ++end;
     std::vector<NamedCase> set;
     for (std::size_t i = begin; i < end; ++i) {
       if (cases[i].diagnosis->is_null()) continue;
-      set.push_back({rows[i].label + (is_swept(cases[i]) ? " " + cases[i].sweep : ""), &cases[i]});
+      set.push_back(
+          {rows[i].label + (is_swept(cases[i]) ? " " + cases[i].choice.sweep : ""), &cases[i]});
     }
     std::stable_sort(set.begin(), set.end(),
                      [&](const NamedCase& a, const NamedCase& b) { return time(a) < time(b); });
@@ -79,7 +80,8 @@ std::vector<std::vector<NamedCase>> diagnosed_sets(std::span<const CaseRecord> c
 }
 
 std::string setting_line(const CaseRecord& record) {
-  return wrapped_line(fmt::format("{}, compressor {}", setting_label(record), record.compressor));
+  return wrapped_line(
+      fmt::format("{}, compressor {}", setting_label(record), record.set.compressor));
 }
 
 std::string causes_table(const std::vector<NamedCase>& set) {
@@ -116,7 +118,7 @@ std::string remedy_counts(std::span<const CaseRecord> cases) {
     const nlohmann::json& remedy = record.diagnosis->at("remedy");
     ++all;
     if (remedy.at("kind") == "none") continue;
-    ++(remedy.at("compressor") == record.compressor ? by_buckets : by_compressor);
+    ++(remedy.at("compressor") == record.set.compressor ? by_buckets : by_compressor);
   }
   if (all == 0) return "";
   return fmt::format(

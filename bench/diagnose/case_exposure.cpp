@@ -128,21 +128,22 @@ class SpanClassifier {
 }  // namespace
 
 bool has_timeline(const CaseRecord& record, bool simulated) {
-  if (record.status == CaseStatus::kFailed || record.status == CaseStatus::kSkipped) return false;
-  if (record.plan.groups.empty() || why_untimed(record.flags)) return false;
-  return simulated ? !record.predicted.spans.empty() : !record.spans.empty();
+  if (record.outcome.status == CaseStatus::kFailed || record.outcome.status == CaseStatus::kSkipped)
+    return false;
+  if (record.planned.plan.groups.empty() || why_untimed(record.outcome.flags)) return false;
+  return simulated ? !record.predicted.spans.empty() : !record.recorded.spans.empty();
 }
 
 CaseExposure exposure_of(const CaseRecord& record, bool simulated, const Profile& profile,
                          const TimeModel& model) {
-  SpanClassifier classifier(record.plan, profile, model, simulated);
+  SpanClassifier classifier(record.planned.plan, profile, model, simulated);
   if (simulated) {
     for (const Span& span : record.predicted.spans) {
       classifier.add(span.lane == Lane::kReplicas ? "replicas" : name_of(span.activity), span.index,
                      {span.begin, span.end});
     }
   } else {
-    for (const MeasuredSpan& span : record.spans) {
+    for (const MeasuredSpan& span : record.recorded.spans) {
       classifier.add(span.activity, span.group, {span.begin, span.end});
     }
   }

@@ -24,10 +24,10 @@ BaselineStep baseline_step(const CaseRecord& record, const CaseExposure& exposed
                            const TimeModel& model) {
   // A stored prediction may be that of an older model, but a stored plan that overlaps with the
   // next forward pass is not read in full. `model` has the costs of the common stream.
-  const bool stored =
-      is_before_forward(record.plan.groups.back()) || record.stream != CommunicationStream::kCommon;
-  BaselineStep baseline{exposed.step_ns,
-                        stored ? *record.predicted_ns : predict_iteration(model, record.plan)};
+  const bool stored = is_before_forward(record.planned.plan.groups.back()) ||
+                      record.choice.stream != CommunicationStream::kCommon;
+  BaselineStep baseline{exposed.step_ns, stored ? *record.predicted.step_ns
+                                                : predict_iteration(model, record.planned.plan)};
   if (exposed.measured) {
     baseline.cost_ns = exposed.exposure.exposed_ns - exposed.exposure.of(Cause::kLateRank);
     // A model that overestimates this plan would promise a step that no plan reaches.
@@ -48,12 +48,13 @@ std::string tensor_text(const Profile& profile, std::size_t tensor) {
 }
 
 const char* kind_of_change(const CaseRecord& record, const Candidate& better) {
-  if (better.compressor() != record.compressor) return better.lossy() ? "compress" : "uncompressed";
+  if (better.compressor() != record.set.compressor)
+    return better.lossy() ? "compress" : "uncompressed";
   const auto when_ready = [](const Group& g) {
     return std::holds_alternative<WhenReady>(g.release);
   };
-  if (!std::ranges::all_of(record.plan.groups, when_ready)) return "reschedule";
-  const std::size_t before = record.plan.ends().size();
+  if (!std::ranges::all_of(record.planned.plan.groups, when_ready)) return "reschedule";
+  const std::size_t before = record.planned.plan.ends().size();
   if (better.buckets == before) return "move_boundary";
   return better.buckets < before ? "merge" : "split";
 }
@@ -61,7 +62,7 @@ const char* kind_of_change(const CaseRecord& record, const Candidate& better) {
 Remedy remedy_by(const Candidate& better, const CaseRecord& record, Nanoseconds step_ns) {
   const Nanoseconds gain = step_ns - better.step_ns;
   std::string detail = counted(std::ssize(better.ends), "bucket");
-  if (better.compressor() != record.compressor)
+  if (better.compressor() != record.set.compressor)
     detail += better.lossy() ? ", lossy" : ", uncompressed";
   return {kind_of_change(record, better),
           fmt::format("Predicted gain of {} ({}): {}.",
@@ -73,7 +74,7 @@ Remedy remedy_by(const Candidate& better, const CaseRecord& record, Nanoseconds 
 // The case itself comes first. The other steps are its own, less their predicted gain.
 std::vector<Candidate> candidates_for(const CaseRecord& record, const BaselineStep& baseline,
                                       const CompressorChoices& choices) {
-  std::vector<Candidate> all{{DdpSetting{.compressor = record.compressor}, baseline.step_ns}};
+  std::vector<Candidate> all{{DdpSetting{.compressor = record.set.compressor}, baseline.step_ns}};
   const auto add = [&](const CompressorChoice& choice) {
     for (const Candidate& candidate : choice.candidates) {
       all.emplace_back(candidate).step_ns = baseline.step_ns - baseline.gain(candidate.step_ns);
@@ -92,15 +93,16 @@ std::optional<Remedy> bf16_remedy(const CaseRecord& record, const BaselineStep& 
                                   const CompressorChoices& choices) {
   const auto has_16_bits = [](const CompressorChoice& other) { return halves(other.model.wire()); };
   if (std::ranges::any_of(choices.others, has_16_bits)) return std::nullopt;
-  if (is_before_forward(record.plan.groups.back())) return std::nullopt;
+  if (is_before_forward(record.planned.plan.groups.back())) return std::nullopt;
   // Faster transfers would also bring Horovod's cycles forward, so a bound must leave them out.
-  const auto bound = bf16_bound(on_stream(choices.profile, record.stream),
-                                plan_from_ends(record.strategy, record.plan.ends()), baseline);
+  const auto bound =
+      bf16_bound(on_stream(choices.profile, record.choice.stream),
+                 plan_from_ends(record.choice.strategy, record.planned.plan.ends()), baseline);
   if (!bound) return std::nullopt;
   return Remedy{"bf16_bound",
                 fmt::format("Sending the same buckets as bf16 gains at most {}.",
                             time_and_share(*bound, baseline.step_ns)),
-                *bound, "bf16", record.plan.ends()};
+                *bound, "bf16", record.planned.plan.ends()};
 }
 
 // Returns an explanation if one tensor, with no compute after it, causes much of the exposed time.
@@ -128,15 +130,15 @@ std::string why_no_buckets_help(const CaseRecord& record, const CaseExposure& ex
   const Cause largest = exposed.exposure.largest();
   const bool on_the_network = largest == Cause::kEarlierBuckets || largest == Cause::kLastTransfer;
   if (largest == Cause::kLateRank) return "Buckets will not help while rank 0 waits for another.";
-  if (!record.optimal_ns) return "The best buckets are not known for this profile.";
-  if (has_fixed_order(record.plan) && record.bound_ns > 0) {
+  if (!record.predicted.optimal_ns) return "The best buckets are not known for this profile.";
+  if (has_fixed_order(record.planned.plan) && record.predicted.bound_ns > 0) {
     return fmt::format(
         "No setting of DDP's buckets is 2 % faster, and other buckets in another order are "
         "predicted to gain at most {}.",
-        time_and_share(std::max(*record.predicted_ns - *record.bound_ns, 0.0),
-                       *record.predicted_ns));
+        time_and_share(std::max(*record.predicted.step_ns - *record.predicted.bound_ns, 0.0),
+                       *record.predicted.step_ns));
   }
-  if (is_before_forward(record.plan.groups.back()))
+  if (is_before_forward(record.planned.plan.groups.back()))
     return "No setting of DDP's buckets is 2 % faster.";
   if (!on_the_network) return "No other buckets gain 2 %.";
   if (const auto reason = last_tensor_reason(exposed, choices)) return *reason;
@@ -149,8 +151,8 @@ std::string why_no_buckets_help(const CaseRecord& record, const CaseExposure& ex
 }
 
 void mark_if_unsure(Remedy& remedy, const CaseRecord& record) {
-  if (remedy.kind == "none" || !record.summary || !(record.summary->median > 0)) return;
-  const double error = std::abs(*record.predicted_ns / record.summary->median - 1);
+  if (remedy.kind == "none" || !record.timed.summary || !(record.timed.summary->median > 0)) return;
+  const double error = std::abs(*record.predicted.step_ns / record.timed.summary->median - 1);
   if (error > kMaxTrustedError) {
     remedy.text += fmt::format(" Unsure: this case's own prediction is {:.0f} % off.", error * 100);
   }
@@ -168,17 +170,17 @@ std::string time_and_share(Nanoseconds time, Nanoseconds step) {
 Remedies remedies_for(const CaseRecord& record, const CaseExposure& exposed,
                       const CompressorChoices& choices) {
   const TimeModel& model = choices.own.model;
-  if (record.plan.sharded)
+  if (record.planned.plan.sharded)
     return nothing_because("Other buckets are not predicted for sharded parameters.");
-  if (!record.predicted_ns || !model.has_transfer_cost()) {
+  if (!record.predicted.step_ns || !model.has_transfer_cost()) {
     return nothing_because("There is no cost model to predict a gain with.");
   }
   const BaselineStep baseline = baseline_step(record, exposed, model);
   const std::vector<Candidate> all = candidates_for(record, baseline, choices);
   const bool computes_in_fp16 = choices.profile.param_dtype == DType::kFloat16 ||
-                                (record.compute && record.compute->precision == "fp16");
+                                (record.set.compute && record.set.compute->precision == "fp16");
   const Choice choice =
-      choose(all, 0, {.ranks = record.ranks, .has_loss_scale = computes_in_fp16}, {kMinGain});
+      choose(all, 0, {.ranks = record.job.ranks, .has_loss_scale = computes_in_fp16}, {kMinGain});
   const auto by = [&](std::size_t index) {
     return index == 0 ? std::nullopt
                       : std::optional(remedy_by(all[index], record, baseline.step_ns));

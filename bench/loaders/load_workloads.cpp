@@ -16,6 +16,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <set>
 #include <utility>
@@ -91,22 +92,17 @@ void check_kept_kernels(const RunConfig& config, const Workload& workload) {
 }
 
 void check_distinct(const RunKeys& config, const std::vector<LoadedWorkload>& workloads) {
-  for (std::size_t later = 1; later < workloads.size(); ++later) {
-    for (std::size_t earlier = 0; earlier < later; ++earlier) {
-      const Workload& first = workloads[earlier].workload;
-      const Workload& second = workloads[later].workload;
-      const std::optional<RatioFit>& ratio = workloads[later].ratio;
-      if (first.name == second.name &&
-          requested_ratio(ratio) == requested_ratio(workloads[earlier].ratio) &&
-          (first.batch == second.batch || (ratio && ratio->by_batch))) {
-        throw InputError(
-            fmt::format("{}: workloads {} and {} are both '{}' with {}, expected each once: "
-                        "leave one out, or change the `name` in its file",
-                        config.source.string(), earlier + 1, later + 1, first.name,
-                        ratio ? fmt::format("comm_ratio {}", ratio->requested)
-                              : fmt::format("batch {}", first.batch)));
-      }
-    }
+  std::map<JobKey, std::size_t> known;
+  for (std::size_t i = 0; i < workloads.size(); ++i) {
+    const auto [earlier, is_new] = known.try_emplace(of_workload_entry(key_of(workloads[i], 1)), i);
+    if (is_new) continue;
+    const JobKey& job = earlier->first;
+    throw InputError(
+        fmt::format("{}: workloads {} and {} are both '{}' with {}, expected each once: "
+                    "leave one out, or change the `name` in its file",
+                    config.source.string(), earlier->second + 1, i + 1, job.model,
+                    job.requested_ratio ? fmt::format("comm_ratio {}", *job.requested_ratio)
+                                        : fmt::format("batch {}", job.batch)));
   }
 }
 

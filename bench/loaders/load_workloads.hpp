@@ -8,6 +8,7 @@
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/strategy_command.hpp"
 #include "bench/plan/comm_ratio.hpp"
+#include "bench/plan/job_key.hpp"
 #include "workloads/workload.hpp"
 
 #include <map>
@@ -56,6 +57,10 @@ struct LoadedWorkload {
   [[nodiscard]] Bytes total_bytes() const;
   [[nodiscard]] std::vector<bool> vectors() const;  ///< whether each tensor is one-dimensional
 };
+
+[[nodiscard]] inline JobKey key_of(const LoadedWorkload& job, int ranks) {
+  return job_key(job.workload.name, job.workload.batch, job.ratio, ranks);
+}
 
 /// Loads one workload. A built-in model gets its times from `accelerator`, which is an id or a
 /// path. Model files and profiles contain their own times. `grad_dtype` overrides the workload's

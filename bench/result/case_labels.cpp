@@ -17,26 +17,27 @@ std::string ratio_text(double value) {
 }
 
 std::string workload_label(const CaseRecord& record) {
-  std::string label = record.workload + ", batch " + std::to_string(record.batch) +
-                      requested_ratio_text(record.ratio_fit);
-  const std::string compressor = counted_compressor(record.ratio_fit);
+  std::string label = record.job.model + ", batch " + std::to_string(record.job.batch) +
+                      requested_ratio_text(record.job.ratio_fit);
+  const std::string compressor = counted_compressor(record.job.ratio_fit);
   if (!compressor.empty() && compressor != "none") label += " of " + compressor;
-  if (record.grad_dtype == DType::kFloat32) return label;
-  return label + ", " + name_of(record.grad_dtype) + " gradients";
+  if (record.job.grad_dtype == DType::kFloat32) return label;
+  return label + ", " + name_of(record.job.grad_dtype) + " gradients";
 }
 
 std::string setting_label(const CaseRecord& record) {
   std::string text = workload_label(record);
-  if (!record.accelerator.empty()) text += ", on " + record.accelerator;
-  text += ", " + counted(record.ranks, "rank");
-  if (!record.cluster.empty()) text += ", " + record.cluster;
-  if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
+  if (!record.job.accelerator.empty()) text += ", on " + record.job.accelerator;
+  text += ", " + counted(record.job.ranks, "rank");
+  if (!record.job.cluster.empty()) text += ", " + record.job.cluster;
+  if (record.job.gbps > 0 && !record.job.one_node)
+    text += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
   return text;
 }
 
 std::string case_name(const CaseRecord& record, const CaseRow& row) {
-  return row.label + (record.compressor == "none" ? "" : " with " + record.compressor) +
-         (is_swept(record) ? " " + record.sweep : "");
+  return row.label + (record.set.compressor == "none" ? "" : " with " + record.set.compressor) +
+         (is_swept(record) ? " " + record.choice.sweep : "");
 }
 
 std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
@@ -44,21 +45,21 @@ std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& v
   const CaseRecord& record = cases[index];
   const auto differs = [&](auto member) {
     return std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
-      return cases[ranking.cases.front()].*member != record.*member;
+      return cases[ranking.cases.front()].job.*member != record.job.*member;
     });
   };
   const bool batches = std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
     const CaseRecord& other = cases[ranking.cases.front()];
-    return other.workload == record.workload && other.batch != record.batch &&
-           requested_ratio(other.ratio_fit) == requested_ratio(record.ratio_fit);
+    return other.job.model == record.job.model && other.job.batch != record.job.batch &&
+           requested_ratio(other.job.ratio_fit) == requested_ratio(record.job.ratio_fit);
   });
-  std::string name = record.workload;
-  if (batches) name += fmt::format(" at batch {}", record.batch);
-  if (record.ratio_fit) name += fmt::format(" at ratio {}", record.ratio_fit->requested);
-  if (differs(&CaseRecord::accelerator)) name += " on " + record.accelerator;
-  if (differs(&CaseRecord::ranks)) name += " with " + counted(record.ranks, "rank");
-  if (differs(&CaseRecord::cluster)) name += " of " + record.cluster;
-  if (differs(&CaseRecord::gbps)) name += fmt::format(" at {:.6g} Gbit/s", record.gbps);
+  std::string name = record.job.model;
+  if (batches) name += fmt::format(" at batch {}", record.job.batch);
+  if (record.job.ratio_fit) name += fmt::format(" at ratio {}", record.job.ratio_fit->requested);
+  if (differs(&JobRecord::accelerator)) name += " on " + record.job.accelerator;
+  if (differs(&JobRecord::ranks)) name += " with " + counted(record.job.ranks, "rank");
+  if (differs(&JobRecord::cluster)) name += " of " + record.job.cluster;
+  if (differs(&JobRecord::gbps)) name += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
   return name;
 }
 
@@ -88,8 +89,8 @@ std::vector<std::string> adaptation_remarks(const CaseRow& row) {
 }
 
 std::string actual_ratio_text(const CaseRecord& record, const CaseRow& row) {
-  if (!record.comm_ratio) return "";
-  std::string text = "; ratio " + ratio_text(*record.comm_ratio);
+  if (!record.set.comm_ratio) return "";
+  std::string text = "; ratio " + ratio_text(*record.set.comm_ratio);
   for (const std::string& remark : adaptation_remarks(row)) text += ", " + remark;
   return text;
 }
@@ -161,7 +162,7 @@ std::vector<std::string> plan_remarks(const CaseRecord& record, const CaseRow& r
 }
 
 bool needs_defer_updates(PlanNeeds needs, const CaseRecord& record, const CaseRow& row) {
-  return needs == PlanNeeds::kOtherRuntime && record.strategy == kDeferredGatherStrategy &&
+  return needs == PlanNeeds::kOtherRuntime && record.choice.strategy == kDeferredGatherStrategy &&
          !row.replaces_built_in;
 }
 
@@ -197,7 +198,7 @@ std::string plan_notes(std::span<const CaseRecord> cases, std::span<const CaseRo
   const auto strategies_with = [&](const auto& applies) {
     std::set<std::string> strategies;
     for (std::size_t i = 0; i < cases.size(); ++i) {
-      if (applies(cases[i], rows[i])) strategies.insert(cases[i].strategy);
+      if (applies(cases[i], rows[i])) strategies.insert(cases[i].choice.strategy);
     }
     return join(std::vector(strategies.begin(), strategies.end()));
   };
@@ -211,22 +212,21 @@ std::string plan_notes(std::span<const CaseRecord> cases, std::span<const CaseRo
   }
   if (!strategies_with(runs_with_defer_updates).empty()) text += kDeferUpdatesNote;
   const std::string deferring = strategies_with([](const CaseRecord& record, const CaseRow& row) {
-    return row.needs == PlanNeeds::kNoClipping && record.compressor != "none";
+    return row.needs == PlanNeeds::kNoClipping && record.set.compressor != "none";
   });
   if (!deferring.empty()) text += no_runtime_note(deferring);
-  const auto with_flag = [&](const char* flag) {
-    return strategies_with([&](const CaseRecord& /*record*/, const CaseRow& row) {
-      return std::ranges::count(row.flags, flag) > 0;
-    });
+  const auto with_flag = [&](Flag flag) {
+    return strategies_with(
+        [&](const CaseRecord& /*record*/, const CaseRow& row) { return row.flags.has(flag); });
   };
-  if (!with_flag(kZeroWaitsFlag).empty()) text += fmt::format("{}.\n", kZeroWaitsLeftOut);
-  const std::string limited = with_flag(kSearchLimitFlag);
+  if (!with_flag(Flag::kWithoutZeroWaits).empty()) text += fmt::format("{}.\n", kZeroWaitsLeftOut);
+  const std::string limited = with_flag(Flag::kSearchLimit);
   return limited.empty() ? text : text + search_limit_note(limited);
 }
 
 std::string bound_label(const CaseRecord& record) {
-  if (record.compressor != "none") return "bound of these messages";
-  return fmt::format("bound of {} all-reduces", name_of(record.grad_dtype));
+  if (record.set.compressor != "none") return "bound of these messages";
+  return fmt::format("bound of {} all-reduces", name_of(record.job.grad_dtype));
 }
 
 std::string bound_line(std::optional<Nanoseconds> bound_ns, const std::string& compressor) {
@@ -241,10 +241,10 @@ std::string bound_lines(std::span<const CaseRecord> cases, std::span<const JobRa
   for (const JobRanking& ranking : rankings) {
     const CaseRecord& first = cases[ranking.cases.front()];
     const bool goes_beyond_ddp = std::ranges::any_of(ranking.cases, [&](std::size_t index) {
-      return is_bounded(cases[index]) && cases[index].needs != PlanNeeds::kDdp;
+      return is_bounded(cases[index]) && cases[index].planned.needs != PlanNeeds::kDdp;
     });
     const bool matters = text.empty() || ranking.compressor == "none" || goes_beyond_ddp;
-    if (matters && (first.ranks > 1 || first.link))
+    if (matters && (first.job.ranks > 1 || first.timed.link))
       text += bound_line(ranking.bound_ns, ranking.compressor);
   }
   return text;
@@ -255,7 +255,7 @@ std::string densities_text(std::span<const CaseRecord> cases, std::span<const Ca
   for (std::size_t i = 0; i < cases.size(); ++i) {
     if (!rows[i].default_density) continue;
     std::string sentence =
-        fmt::format("`{}` means density={}.", cases[i].compressor, *rows[i].default_density);
+        fmt::format("`{}` means density={}.", cases[i].set.compressor, *rows[i].default_density);
     add_if_new(sentences, std::move(sentence));
   }
   return join(sentences, " ");

@@ -86,7 +86,7 @@ inline constexpr const char* kDeferUpdatesNote =
 [[nodiscard]] std::string needs_note(PlanNeeds needs, const std::string& strategies);
 /// Returns the line for compressed plans that need kNoClipping.
 [[nodiscard]] std::string no_runtime_note(const std::string& strategies);
-/// Returns the line for the flag kSearchLimitFlag.
+/// Returns the line for the flag Flag::kSearchLimit.
 [[nodiscard]] std::string search_limit_note(const std::string& strategies);
 /// Returns those of these lines that concern the cases.
 [[nodiscard]] std::string plan_notes(std::span<const CaseRecord> cases,

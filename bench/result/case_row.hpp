@@ -6,6 +6,7 @@
 #include "bench/core/options.hpp"
 #include "bench/core/units.hpp"
 #include "bench/plan/merge_plan.hpp"
+#include "bench/result/flags.hpp"
 
 #include <cstddef>
 #include <map>
@@ -31,10 +32,10 @@ struct CaseRow {
   std::vector<std::size_t> buckets{};
   CaseStatus status = CaseStatus::kSkipped;  ///< the worst of any launch
   std::string reason{};
-  std::vector<std::string> flags{};     ///< of any launch
-  std::vector<std::string> distrust{};  ///< the flags for which its time is not trusted
-  std::optional<PlanNeeds> needs{};     ///< the most in any launch; nothing without a plan
-  std::optional<double> hidden{};       ///< the mean share of the communication that compute hides
+  Flags flags{};                     ///< of any launch
+  Flags distrust{};                  ///< the flags for which its time is not trusted
+  std::optional<PlanNeeds> needs{};  ///< the most in any launch; nothing without a plan
+  std::optional<double> hidden{};    ///< the mean share of the communication that compute hides
   /// What was changed to reach a `comm_ratio`. Both factors are geometric means.
   std::optional<double> link_slowed_by{};
   std::optional<double> time_scale{};

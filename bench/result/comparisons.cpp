@@ -22,8 +22,8 @@ using CaseIndices = std::vector<std::size_t>;
 // A case with too few samples counts only if no other case ran its plan with enough.
 CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices& indices) {
   CaseIndices kept = indices;
-  std::erase_if(kept,
-                [&](std::size_t i) { return cases[i].summary->count < kMinSamplesForInterval; });
+  std::erase_if(
+      kept, [&](std::size_t i) { return cases[i].timed.summary->count < kMinSamplesForInterval; });
   return kept.empty() ? indices : kept;
 }
 
@@ -31,24 +31,26 @@ CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices&
 // were their blocks interleaved.
 Ratio case_ratio(const CaseRecord& over, const CaseRecord& under) {
   const auto times = [](const CaseRecord& record) {
-    return MeasuredTimes{*record.summary,
-                         split_rounds(record.samples_ns, record.block, record.rounds)};
+    return MeasuredTimes{
+        *record.timed.summary,
+        split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)};
   };
-  return time_ratio(times(over), times(under), over.block, over.compressor == under.compressor);
+  return time_ratio(times(over), times(under), over.timed.block,
+                    over.set.compressor == under.set.compressor);
 }
 
 }  // namespace
 
 bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
-  return a.compressor == b.compressor && a.sweep == b.sweep && a.plan.groups == b.plan.groups &&
-         *a.stored_sends == *b.stored_sends && a.gathered_dtype == b.gathered_dtype &&
-         a.stream == b.stream;
+  return a.set.compressor == b.set.compressor && a.choice.sweep == b.choice.sweep &&
+         a.planned.plan.groups == b.planned.plan.groups &&
+         a.planned.gathered_dtype == b.planned.gathered_dtype && a.choice.stream == b.choice.stream;
 }
 
 std::size_t typical_case(std::span<const CaseRecord> cases, const CaseIndices& of_plan) {
   CaseIndices indices = with_intervals(cases, of_plan);
   std::ranges::sort(indices, {},
-                    [&](std::size_t i) { return std::pair(cases[i].summary->median, i); });
+                    [&](std::size_t i) { return std::pair(cases[i].timed.summary->median, i); });
   return indices[(indices.size() - 1) / 2];
 }
 
@@ -63,7 +65,7 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
       const Interval interval = case_ratio(cases[i], cases[j]).interval;
       ratio.interval.low = std::min(ratio.interval.low, interval.low);
       ratio.interval.high = std::max(ratio.interval.high, interval.high);
-      samples = std::min({samples, cases[i].summary->count, cases[j].summary->count});
+      samples = std::min({samples, cases[i].timed.summary->count, cases[j].timed.summary->count});
     }
   }
   return {ones, others, ratio, ordering_of(ratio, samples)};
@@ -71,21 +73,24 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
 
 PlanComparison compare_cases(const CaseRecord& first, const CaseRecord& other) {
   const Ratio ratio = case_ratio(first, other);
-  return {{}, {}, ratio, ordering_of(ratio, std::min(first.summary->count, other.summary->count))};
+  return {{},
+          {},
+          ratio,
+          ordering_of(ratio, std::min(first.timed.summary->count, other.timed.summary->count))};
 }
 
 std::vector<PlanComparison> compare_plans(std::span<const CaseRecord> cases) {
-  std::map<std::pair<CaseRecord::WorkloadKey, int>, std::vector<CaseIndices>> settings;
+  std::map<JobKey, std::vector<CaseIndices>> jobs;
   for (std::size_t i = 0; i < cases.size(); ++i) {
     if (!is_timed(cases[i])) continue;
-    std::vector<CaseIndices>& plans = settings[{cases[i].workload_key(), cases[i].ranks}];
+    std::vector<CaseIndices>& plans = jobs[key_of(cases[i].job)];
     const auto same = std::find_if(plans.begin(), plans.end(), [&](const CaseIndices& plan) {
       return ran_same_plan(cases[plan.front()], cases[i]);
     });
     (same == plans.end() ? plans.emplace_back() : *same).push_back(i);
   }
   std::vector<PlanComparison> comparisons;
-  for (const auto& [setting, plans] : settings) {
+  for (const auto& [job, plans] : jobs) {
     for (std::size_t later = 1; later < plans.size(); ++later) {
       for (std::size_t earlier = 0; earlier < later; ++earlier) {
         comparisons.push_back(compare_pair(cases, plans[later], plans[earlier]));
@@ -104,7 +109,7 @@ std::string low_power_text(std::span<const CaseRecord> cases, std::span<const Ca
   std::size_t count = 0;
   for (const PlanComparison& comparison : comparisons) {
     if (comparison.ordering != Ordering::kInconclusive) continue;
-    if (sends_nothing(cases[comparison.cases.front()].flags)) continue;
+    if (sends_nothing(cases[comparison.cases.front()].outcome.flags)) continue;
     ++count;
     if (widest == nullptr || width(comparison) > width(*widest)) widest = &comparison;
   }

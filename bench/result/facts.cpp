@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/facts.hpp"
 
+#include "bench/result/result.hpp"
+
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
@@ -18,18 +20,9 @@ json part_at(const json& document, const char* path) {
   return document.contains(pointer) ? document.at(pointer) : json();
 }
 
-// Earlier builds lacked these keys, and did what their defaults do.
-void add_later_defaults(json& config) {
-  json complete = json::parse(R"({"accumulation": 1, "activity": false, "buffers": "slice",
-    "compute": {"precision": "fp32", "priority": "normal"}, "grad_dtype": "fp32", "graphs": false,
-    "nvtx": "off", "placement": "spread"})");
-  complete.update(config, true);
-  config = std::move(complete);
-}
-
-void add_config_facts(json& facts, json config, bool simulated) {
+void add_config_facts(json& facts, json config) {
   if (!config.is_object() || config.empty()) return;
-  if (!simulated) add_later_defaults(config);
+
   // The fact `models` covers the contents of these files, so their directories do not matter.
   for (json& workload : config["workloads"]) {
     for (const char* key : {"file", "profile"}) {
@@ -58,12 +51,6 @@ void add_setup_facts(json& facts, const json& document) {
     for (const auto& [key, value] : machine.items()) kinds[key].insert(value);
   }
   for (const auto& [key, values] : kinds) facts["machine." + key] = values;
-  // Older results do not record it, but a case on all ranks names their hosts.
-  if (facts.contains("ranks_per_host") || !document.contains("cases")) return;
-  for (const json& record : document["cases"]) {
-    if (record.at("ranks") == setup.value("ranks", json()) && record.contains("hosts"))
-      facts["ranks_per_host"] = ranks_per_host(record["hosts"].get<std::vector<std::string>>());
-  }
 }
 
 // These only name a place, choose what is logged, or get a new value in every job.
@@ -108,10 +95,17 @@ json facts_of(const json& document) {
                                    {"version.driver", "/environment/gpu/driver"}}) {
     if (json value = part_at(document, path); !value.is_null()) facts[name] = std::move(value);
   }
-  add_config_facts(facts, part_at(document, "/config"), document.value("simulated", false));
+  add_config_facts(facts, part_at(document, "/config"));
   add_setup_facts(facts, document);
   add_variable_facts(facts, part_at(document, "/environment/settings"));
   return facts;
+}
+
+json facts_of_result(const Result& result) {
+  return facts_of({{"method", result.method},
+                   {"config", *result.config},
+                   {"setup", *result.setup},
+                   {"environment", *result.environment}});
 }
 
 std::vector<int> ranks_per_host(const std::vector<std::string>& hosts) {

@@ -13,6 +13,8 @@
 
 namespace mergewise {
 
+struct Result;
+
 /// The name of a config's key is this prefix and the key.
 inline constexpr std::string_view kConfigFact = "config.";
 
@@ -20,11 +22,12 @@ inline constexpr std::string_view kConfigFact = "config.";
 inline constexpr std::array<std::string_view, 3> kIrrelevantKeys{"budget", "deadline",
                                                                  "description"};
 
-/// Returns the facts of a result's document, whichever release wrote it. What it does not record
+/// Returns the facts of a result's document, which must be upgraded. What it does not record
 /// is left out, and so are the keys that its config does not set. Throws
 /// nlohmann::json::exception for a malformed document.
 /// mergewise_report/older_builds/facts.py repeats this for files that store no facts.
 [[nodiscard]] nlohmann::json facts_of(const nlohmann::json& document);
+[[nodiscard]] nlohmann::json facts_of_result(const Result& result);
 
 /// Returns how many ranks each host has, in descending order. `hosts` is indexed by rank.
 [[nodiscard]] std::vector<int> ranks_per_host(const std::vector<std::string>& hosts);

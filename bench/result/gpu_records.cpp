@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 namespace mergewise {
@@ -40,19 +41,6 @@ std::vector<std::string> GpuClocks::throttled_by() const {
   return names;
 }
 
-void to_json(nlohmann::json& out, const GpuCompute& compute) {
-  out = {{"precision", compute.precision},
-         {"cudnn_convolutions", compute.cudnn_convolutions},
-         {"gemm_convolutions", compute.gemm_convolutions},
-         {"gemm_reason", compute.gemm_reason}};
-  if (compute.eager_ns > 0) out["eager_ns"] = compute.eager_ns;
-}
-
-void from_json(const nlohmann::json& in, GpuCompute& compute) {
-  compute = {in.at("precision"), in.at("cudnn_convolutions"), in.at("gemm_convolutions"),
-             in.at("gemm_reason"), in.value("eager_ns", 0.0)};
-}
-
 void to_json(nlohmann::json& out, const GpuClocks& clocks) {
   const auto known = [](auto value) {
     return value > 0 ? nlohmann::json(value) : nlohmann::json();
@@ -67,7 +55,15 @@ void to_json(nlohmann::json& out, const GpuClocks& clocks) {
 
 void from_json(const nlohmann::json& in, GpuClocks& clocks) {
   const std::vector<std::string> names = in.at("throttled_by");
-  clocks = {.readings = in.at("readings")};
+  const auto number = [&](const char* key, double factor) {
+    const nlohmann::json value = in.value(key, nlohmann::json());
+    return value.is_null() ? 0U : static_cast<unsigned>(std::llround(factor * value.get<double>()));
+  };
+  clocks = {.sm_mhz = number("sm_mhz", 1),
+            .max_sm_mhz = number("max_sm_mhz", 1),
+            .memory_mhz = number("memory_mhz", 1),
+            .power_limit_mw = number("power_limit_w", 1e3),
+            .readings = in.at("readings")};
   for (const auto& [bit, name] : kThrottleReasons) {
     if (std::ranges::count(names, name) > 0) clocks.events |= bit;
   }

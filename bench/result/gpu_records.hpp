@@ -20,13 +20,6 @@ struct GpuCompute {
   double eager_ns = 0;
 };
 
-/// The flag of a case whose compute alone is far below GpuCompute::eager_ns.
-inline constexpr const char* kFasterThanEagerFlag = "faster_than_eager";
-/// The flag of a case whose batch fits the GPU's memory in the replay, but not in a training.
-inline constexpr const char* kTooLargeToTrainFlag = "too_large_to_train";
-/// The flag of a case whose GPU waited for the thread that launches its work.
-inline constexpr const char* kHostBoundFlag = "host_bound";
-
 /// The lowest values of some readings of NVML. A value that is not known is 0.
 struct GpuClocks {
   unsigned sm_mhz = 0;
@@ -44,7 +37,7 @@ struct GpuClocks {
 void to_json(nlohmann::json& out, const GpuCompute& compute);
 void from_json(const nlohmann::json& in, GpuCompute& compute);
 void to_json(nlohmann::json& out, const GpuClocks& clocks);
-/// Reads only the readings' number and the reasons for throttling.
+/// Of the events, only those that mean throttling come back.
 void from_json(const nlohmann::json& in, GpuClocks& clocks);
 
 /// Returns a sentence such as "The layers ran in bf16, and 53 of 53 convolutions with cuDNN."

@@ -24,25 +24,27 @@ std::optional<MissedCost> if_missed(Nanoseconds assumed, Nanoseconds took, Nanos
 
 std::optional<MissedCost> missed_compressor_cost(const CaseRecord& record, const Profile& profile,
                                                  bool copies_buckets) {
-  const auto& planned = record.compression;
-  if (!planned || planned->simulated || !record.summary || record.spans.empty())
+  const auto& planned = record.timed.compression;
+  if (!planned || planned->simulated || !record.timed.summary || record.recorded.spans.empty())
     return std::nullopt;
   Nanoseconds given = planned->planned_compress_ns + planned->planned_decompress_ns;
   if (copies_buckets)
     given += profile.pack(planned->dense_bytes) + profile.unpack(planned->dense_bytes);
   Nanoseconds took = 0;
-  for (const MeasuredSpan& span : record.spans) {
+  for (const MeasuredSpan& span : record.recorded.spans) {
     if (span.activity == "pack" || span.activity == "unpack") took += span.end - span.begin;
   }
-  return if_missed(given, took, record.summary->median, {.factor = 2, .share_of_step = 0.1});
+  return if_missed(given, took, record.timed.summary->median, {.factor = 2, .share_of_step = 0.1});
 }
 
 std::optional<MissedCost> missed_link_cost(const CaseRecord& record) {
-  if (!record.collectives_ns || !record.predicted_ns || !record.summary) return std::nullopt;
-  if (std::abs(record.predicted.comm_busy_ns - *record.collectives_ns) < kCollectivesJitter)
+  if (!record.recorded.collectives_ns || !record.predicted.step_ns || !record.timed.summary)
     return std::nullopt;
-  return if_missed(record.predicted.comm_busy_ns, *record.collectives_ns, record.summary->median,
-                   {.factor = 1.5, .share_of_step = 0.05});
+  if (std::abs(record.predicted.parts.busy_ns - *record.recorded.collectives_ns) <
+      kCollectivesJitter)
+    return std::nullopt;
+  return if_missed(record.predicted.parts.busy_ns, *record.recorded.collectives_ns,
+                   record.timed.summary->median, {.factor = 1.5, .share_of_step = 0.05});
 }
 
 }  // namespace mergewise

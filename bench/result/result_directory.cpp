@@ -58,13 +58,15 @@ bool is_foreign_trace(const fs::path& file) {
 
 bool has_measurements(const std::vector<CaseRecord>& cases) {
   return std::any_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
-    return !record.samples_ns.empty() || record.status == CaseStatus::kOk ||
-           record.status == CaseStatus::kFailed;
+    return !record.timed.samples_ns.empty() || record.outcome.status == CaseStatus::kOk ||
+           record.outcome.status == CaseStatus::kFailed;
   });
 }
 
 bool all_jobs_skipped(const std::vector<CaseRecord>& cases) {
-  return !cases.empty() && std::ranges::all_of(cases, is_skipped, &CaseRecord::ratio_fit);
+  return !cases.empty() && std::ranges::all_of(cases, [](const CaseRecord& record) {
+    return is_skipped(record.job.ratio_fit);
+  });
 }
 
 std::string all_skipped_text(const Result& result, const fs::path& older,
@@ -72,18 +74,19 @@ std::string all_skipped_text(const Result& result, const fs::path& older,
   const CaseRecord& first = result.cases.at(0);
   return fmt::format("{}: every job was skipped{} ({}: {}); {}", result.name,
                      older.empty() ? "" : ", and " + older.string() + " is still an older result",
-                     first.workload, first.ratio_fit.value().skipped, remedy);
+                     first.job.model, first.job.ratio_fit.value().skipped, remedy);
 }
 
 std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases) {
   return std::count_if(cases.begin(), cases.end(), [](const CaseRecord& record) {
-    return record.status == CaseStatus::kPartial;
+    return record.outcome.status == CaseStatus::kPartial;
   });
 }
 
 bool all_fine(const std::vector<CaseRecord>& cases) {
   return std::all_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
-    return record.status == CaseStatus::kOk || record.status == CaseStatus::kSkipped;
+    return record.outcome.status == CaseStatus::kOk ||
+           record.outcome.status == CaseStatus::kSkipped;
   });
 }
 

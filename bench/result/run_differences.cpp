@@ -119,15 +119,16 @@ std::optional<RunDifference> difference_of_fact(const std::string& name, const c
 }
 
 // Returns the time of each calibrated size, by the number of ranks.
-std::map<int, std::map<Bytes, double>> all_reduce_times(const json& document) {
+std::map<int, std::map<Bytes, double>> all_reduce_times(const Result& result) {
   std::map<int, std::map<Bytes, double>> times;
-  for (const json& calibration : document.value("calibrations", json::array())) {
-    if (calibration.at("collective") != "all_reduce" || calibration.at("variant") != "back_to_back")
+  for (const Calibration& calibration : result.calibrations) {
+    const auto profile = result.profiles.find(calibration.profile);
+    if (calibration.collective != "all_reduce" || calibration.variant != "back_to_back" ||
+        profile == result.profiles.end())
       continue;
-    const int ranks =
-        document.at("profiles").at(calibration.at("profile").get<std::string>()).value("ranks", 1);
-    for (const json& point : calibration.at("points")) {
-      if (ranks > 1 && point.at("ns") > 0) times[ranks].emplace(point.at("bytes"), point["ns"]);
+    const int ranks = profile->second.ranks.value_or(1);
+    for (const CalibrationPoint& point : calibration.points) {
+      if (ranks > 1 && point.ns > 0) times[ranks].emplace(point.bytes, point.ns);
     }
   }
   return times;
@@ -157,7 +158,7 @@ std::optional<RunDifference> difference_of_facts(const json& before, const json&
   return std::nullopt;
 }
 
-std::optional<RunDifference> difference_of_bandwidths(const json& before, const json& now,
+std::optional<RunDifference> difference_of_bandwidths(const Result& before, const Result& now,
                                                       bool between_hosts) {
   auto later = all_reduce_times(now);
   for (const auto& [ranks, times] : all_reduce_times(before)) {

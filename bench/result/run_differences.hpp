@@ -4,6 +4,8 @@
 // input.
 #pragma once
 
+#include "bench/result/result.hpp"
+
 #include <nlohmann/json_fwd.hpp>
 
 #include <optional>
@@ -32,8 +34,8 @@ struct RunDifference {
 /// Between hosts and from 1 MiB on, it may differ by a factor of 1.5. Otherwise the load of a host
 /// decides much of its time, and the factor is 4. Within one host and below 1 MiB, the times must
 /// also differ by more than 10 ms.
-[[nodiscard]] std::optional<RunDifference> difference_of_bandwidths(const nlohmann::json& before,
-                                                                    const nlohmann::json& now,
+[[nodiscard]] std::optional<RunDifference> difference_of_bandwidths(const Result& before,
+                                                                    const Result& now,
                                                                     bool between_hosts);
 
 }  // namespace mergewise

@@ -16,25 +16,25 @@ namespace {
 
 using TimedCases = std::vector<const CaseRecord*>;
 
-TimedCases with_flag(TimedCases cases, std::string_view flag) {
-  std::erase_if(cases, [flag](const CaseRecord* record) {
-    return std::find(record->flags.begin(), record->flags.end(), flag) == record->flags.end();
-  });
+TimedCases with_flag(TimedCases cases, Flag flag) {
+  std::erase_if(cases,
+                [flag](const CaseRecord* record) { return !record->outcome.flags.has(flag); });
   return cases;
 }
 
 bool any_stopped_by(const TimedCases& cases, std::string_view reason) {
-  return std::any_of(cases.begin(), cases.end(),
-                     [reason](const CaseRecord* record) { return record->stopped == reason; });
+  return std::any_of(cases.begin(), cases.end(), [reason](const CaseRecord* record) {
+    return record->timed.stopped == reason;
+  });
 }
 
 std::string sample_count_text(const TimedCases& cases) {
   const auto [fewest, largest] =
       std::minmax_element(cases.begin(), cases.end(), [](const CaseRecord* a, const CaseRecord* b) {
-        return a->summary->count < b->summary->count;
+        return a->timed.summary->count < b->timed.summary->count;
       });
-  const std::size_t low = (*fewest)->summary->count;
-  const std::size_t high = (*largest)->summary->count;
+  const std::size_t low = (*fewest)->timed.summary->count;
+  const std::size_t high = (*largest)->timed.summary->count;
   return (low == high ? "" : fmt::format("{} to ", low)) +
          counted(static_cast<std::int64_t>(high), "sample");
 }
@@ -47,22 +47,22 @@ TimedCases timed_cases(std::span<const CaseRecord> cases) {
   return timed;
 }
 
-std::vector<std::string> causes_among(const TimedCases& cases) {
-  std::vector<std::string> causes;
-  for (const char* flag : {"drift", "few_samples", "machine_bound", "unstable"}) {
-    if (!with_flag(cases, flag).empty()) causes.emplace_back(flag);
+Flags causes_among(const TimedCases& cases) {
+  Flags causes;
+  for (const Flag flag : {Flag::kDrift, Flag::kFewSamples, Flag::kMachineBound, Flag::kUnstable}) {
+    if (!with_flag(cases, flag).empty()) causes.add(flag);
   }
   return causes;
 }
 
 nlohmann::json level_and_causes(const TimedCases& cases) {
-  const std::vector<std::string> causes = causes_among(cases);
-  return {{"level", causes.empty() ? "trusted" : "distrusted"}, {"causes", causes}};
+  const Flags causes = causes_among(cases);
+  return {{"level", causes.empty() ? "trusted" : "distrusted"}, {"causes", causes.names()}};
 }
 
 std::string distrust_remedy(const TimedCases& timed) {
-  const TimedCases few = with_flag(timed, "few_samples");
-  const TimedCases unstable = with_flag(timed, "unstable");
+  const TimedCases few = with_flag(timed, Flag::kFewSamples);
+  const TimedCases unstable = with_flag(timed, Flag::kUnstable);
   std::vector<std::string> changes;
   // The budget also cuts the warm-up short.
   if (any_stopped_by(few, "budget") || any_stopped_by(unstable, "budget")) {
@@ -71,9 +71,9 @@ std::string distrust_remedy(const TimedCases& timed) {
   if (any_stopped_by(few, "max") || any_stopped_by(few, "target")) {
     changes.emplace_back("--samples 10 or more");
   }
-  return fmt::format("run again on an idle machine{}{}",
-                     changes.empty() ? "" : " with " + join_with_and(changes),
-                     with_flag(timed, "machine_bound").empty() ? "" : ", or emulate a slower link");
+  return fmt::format(
+      "run again on an idle machine{}{}", changes.empty() ? "" : " with " + join_with_and(changes),
+      with_flag(timed, Flag::kMachineBound).empty() ? "" : ", or emulate a slower link");
 }
 
 std::string warning_on(const std::string& times, const TimedCases& timed) {
@@ -83,12 +83,12 @@ std::string warning_on(const std::string& times, const TimedCases& timed) {
     const std::string of_all = causes.empty() ? " of " + counted(all, "case") : "";
     causes.push_back(fmt::format("{}{} {}", some.size(), of_all, what));
   };
-  const TimedCases few = with_flag(timed, "few_samples");
-  const TimedCases bound = with_flag(timed, "machine_bound");
-  const TimedCases unstable = with_flag(timed, "unstable");
+  const TimedCases few = with_flag(timed, Flag::kFewSamples);
+  const TimedCases bound = with_flag(timed, Flag::kMachineBound);
+  const TimedCases unstable = with_flag(timed, Flag::kUnstable);
   if (!few.empty()) add_cause(few, "got only " + sample_count_text(few));
   if (!bound.empty()) add_cause(bound, "measured this machine instead of the emulated link");
-  if (const TimedCases drifted = with_flag(timed, "drift"); !drifted.empty())
+  if (const TimedCases drifted = with_flag(timed, Flag::kDrift); !drifted.empty())
     add_cause(drifted, "drifted during the measurement");
   if (!unstable.empty()) add_cause(unstable, "did not settle during warm-up");
   if (causes.empty()) return "";
@@ -114,11 +114,12 @@ std::string distrusted_times(std::span<const CaseRecord> cases, const StrategyVe
 }  // namespace
 
 bool is_timed(const CaseRecord& record) {
-  return record.summary && record.status != CaseStatus::kFailed && !why_untimed(record.flags);
+  return record.timed.summary && record.outcome.status != CaseStatus::kFailed &&
+         !why_untimed(record.outcome.flags);
 }
 
-std::vector<std::string> distrust_causes(const CaseRecord& record) {
-  return is_timed(record) ? causes_among({&record}) : std::vector<std::string>();
+Flags distrust_causes(const CaseRecord& record) {
+  return is_timed(record) ? causes_among({&record}) : Flags();
 }
 
 nlohmann::json trust_json(const CaseRecord& record) { return level_and_causes({&record}); }
@@ -127,8 +128,8 @@ nlohmann::json trust_json(std::span<const CaseRecord> cases, const StrategyVerdi
   nlohmann::json trust = level_and_causes(timed_cases(cases));
   trust["text"] = distrust_text(cases, verdict);
   if (!trust["causes"].empty()) trust["remedy"] = distrust_remedy(timed_cases(cases));
-  if (std::ranges::all_of(cases,
-                          [](const auto& one) { return one.status == CaseStatus::kSkipped; }))
+  if (std::ranges::all_of(
+          cases, [](const auto& one) { return one.outcome.status == CaseStatus::kSkipped; }))
     return {{"level", "distrusted"}, {"causes", {"no_samples"}}, {"text", "No case was measured."}};
   return trust;
 }

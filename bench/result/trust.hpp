@@ -17,7 +17,7 @@ namespace mergewise {
 [[nodiscard]] bool is_timed(const CaseRecord& record);
 
 /// Returns the flags for which the case's times are not trusted. A case without times has none.
-[[nodiscard]] std::vector<std::string> distrust_causes(const CaseRecord& record);
+[[nodiscard]] Flags distrust_causes(const CaseRecord& record);
 
 /// Returns a sentence that names the causes of distrust and a fix, or "" if there is no cause.
 /// Oversubscribed cores alone are no cause: if they distort the times, another flag shows it.

@@ -1,36 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// Defines the result flags for emulated and shared GPUs. Such runs verify the sums, but their times
-// must not be reported as performance.
+// Tells from a case's flags whether its times may be reported as performance. Runs on emulated and
+// shared GPUs only verify the sums.
 #pragma once
 
 #include "bench/core/device_kind.hpp"
+#include "bench/result/flags.hpp"
 
-#include <algorithm>
 #include <optional>
 #include <string>
-#include <vector>
 
 namespace mergewise {
 
-inline constexpr const char* kEmulatedGpuFlag = "pretended";
-inline constexpr const char* kSharedGpuFlag = "shared_gpu";
-
 /// Returns why the times are meaningless, as a clause for messages, or nothing if they may be
 /// shown.
-[[nodiscard]] inline std::optional<std::string> why_untimed(const std::vector<std::string>& flags) {
-  for (const std::string& flag : flags) {
-    if (flag == kEmulatedGpuFlag) return "emulated GPUs, whose times mean nothing";
-    if (flag == kSharedGpuFlag) return "ranks share a GPU, so times mean nothing";
-  }
+[[nodiscard]] inline std::optional<std::string> why_untimed(const Flags& flags) {
+  if (flags.has(Flag::kEmulatedGpu)) return "emulated GPUs, whose times mean nothing";
+  if (flags.has(Flag::kSharedGpu)) return "ranks share a GPU, so times mean nothing";
   return std::nullopt;
 }
 
-/// The flag of an emulated GPU whose kernels take modeled times and compute nothing. Its times are
-/// shown as virtual, and its cases are not verified.
-inline constexpr const char* kVirtualClockFlag = "virtual_clock";
-
-/// The flag of a single rank that emulates no peers. Its times are real, but rank no strategy.
-inline constexpr const char* kOneRankFlag = "one_rank";
 [[nodiscard]] inline std::string one_rank_text(DeviceKind device) {
   return std::string("one rank sends nothing, so there is no verdict on the strategies: ") +
          (device == DeviceKind::kCuda
@@ -38,8 +26,6 @@ inline constexpr const char* kOneRankFlag = "one_rank";
               : "start more ranks with --ranks 2, or on a single GPU use `mergewise run one_gpu`");
 }
 
-[[nodiscard]] inline bool sends_nothing(const std::vector<std::string>& flags) {
-  return std::find(flags.begin(), flags.end(), kOneRankFlag) != flags.end();
-}
+[[nodiscard]] inline bool sends_nothing(const Flags& flags) { return flags.has(Flag::kOneRank); }
 
 }  // namespace mergewise

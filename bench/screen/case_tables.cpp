@@ -31,10 +31,10 @@ std::optional<CaseStep> step_of(const StepEvidence& evidence, const StrategyVerd
   if (const RankedCase* row = verdict.ranking_of(index).row_of(index))
     return CaseStep{.median_ns = row->step_ns, .interval = row->interval_ns};
   const auto median = evidence.mean_of({index}, [](const CaseRecord& record) {
-    return is_timed(record) ? std::optional(record.summary.value().median) : std::nullopt;
+    return is_timed(record) ? std::optional(record.timed.summary.value().median) : std::nullopt;
   });
   if (!median) return std::nullopt;
-  const Summary& summary = evidence.cases()[index].summary.value();
+  const Summary& summary = evidence.cases()[index].timed.summary.value();
   const bool has_interval = evidence.launches() == 1 && summary.count >= kMinSamplesForInterval;
   return CaseStep{.median_ns = *median,
                   .interval = has_interval ? std::optional(summary.interval) : std::nullopt};
@@ -56,7 +56,7 @@ class JobTableMaker {
                 const JobRanking& first)
       : evidence_(evidence),
         verdict_(verdict),
-        sends_(!sends_nothing(evidence.cases()[first.cases.front()].flags)),
+        sends_(!sends_nothing(evidence.cases()[first.cases.front()].outcome.flags)),
         has_baseline_(first.job_baseline.has_value()) {
     Nanoseconds slowest = 0;
     for (std::size_t i = 0; i < verdict.rows.size(); ++i) {
@@ -101,7 +101,8 @@ class JobTableMaker {
     made.cells.push_back(hidden_cell(verdict_, {&index, 1}));
     made.cells.push_back(compute ? step_in_ms(step->median_ns - *compute, fastest_) : "-");
     const auto hidden = evidence_.mean_of({index}, [](const CaseRecord& record) {
-      return record.breakdown ? std::optional(record.breakdown->hidden_ns) : std::nullopt;
+      return record.recorded.breakdown ? std::optional(record.recorded.breakdown->hidden_ns)
+                                       : std::nullopt;
     });
     if (compute && hidden && longest_bar_ > 0) {
       made.bar = {.step = step->median_ns / longest_bar_,
@@ -126,12 +127,13 @@ class JobTableMaker {
 ScreenRow setting_row(const StepEvidence& evidence, const StrategyVerdict& verdict,
                       std::size_t index) {
   const CaseRow& facts = verdict.rows[index];
-  ScreenRow row{.cells = {evidence.cases()[index].sweep}, .remark = status_remark(facts)};
+  ScreenRow row{.cells = {evidence.cases()[index].choice.sweep}, .remark = status_remark(facts)};
   const auto step = step_of(evidence, verdict, index);
   if (!step) return row;
   const auto slowdown = evidence.mean_of({index}, [](const CaseRecord& record) {
-    const bool is_known = record.tax_ns && record.compute_alone_ns > 0;
-    return is_known ? std::optional(*record.tax_ns / *record.compute_alone_ns) : std::nullopt;
+    const bool is_known = record.recorded.compute_slowdown_ns && record.compute_alone_ns > 0;
+    return is_known ? std::optional(*record.recorded.compute_slowdown_ns / *record.compute_alone_ns)
+                    : std::nullopt;
   });
   row.is_distrusted = !facts.distrust.empty();
   row.cells.insert(
@@ -190,7 +192,7 @@ ScreenTable sums_table(std::span<const CaseRecord> cases, const StrategyVerdict&
   ScreenTable table{.columns = {{.heading = "strategy", .kind = ColumnKind::kText},
                                 {.heading = "sums", .kind = ColumnKind::kText}}};
   for (const JobRanking& ranking : verdict.rankings) {
-    if (is_skipped(cases[ranking.cases.front()].ratio_fit)) continue;
+    if (is_skipped(cases[ranking.cases.front()].job.ratio_fit)) continue;
     RowGroup& group = table.groups.emplace_back();
     if (verdict.has_several_jobs())
       group.heading = job_name(cases, verdict, ranking.cases.front()) + ":";

@@ -23,21 +23,21 @@ ScreenTable models_table(const ClusterRanking& ranking, std::span<const CaseReco
                          const StrategyVerdict& verdict) {
   Nanoseconds slowest = 0;
   for (const std::size_t index : ranking.baselines)
-    slowest = std::max(slowest, cases[index].predicted_ns.value());
+    slowest = std::max(slowest, cases[index].predicted.step_ns.value());
   RowGroup models;
   for (const std::size_t index : ranking.baselines) {
     const CaseRecord& job = cases[index];
-    const Timeline& parts = job.predicted;
-    const Nanoseconds step = job.predicted_ns.value();
+    const PredictedParts& parts = job.predicted.parts;
+    const Nanoseconds step = job.predicted.step_ns.value();
     const Nanoseconds added = step - job.compute_alone_ns.value_or(step - parts.exposed_ns);
-    ScreenRow row{.cells = {job.workload, std::to_string(job.batch),
-                            job.comm_ratio ? ratio_text(*job.comm_ratio) : "-",
+    ScreenRow row{.cells = {job.job.model, std::to_string(job.job.batch),
+                            job.set.comm_ratio ? ratio_text(*job.set.comm_ratio) : "-",
                             step_in_ms(step, step), hidden_cell(verdict, {&index, 1}),
                             step_in_ms(added, step)}};
     if (slowest > 0) {
       row.bar = {.step = step / slowest,
                  .compute = (step - added) / slowest,
-                 .hidden = (parts.comm_busy_ns - parts.exposed_ns) / slowest};
+                 .hidden = (parts.busy_ns - parts.exposed_ns) / slowest};
     }
     models.rows.push_back(std::move(row));
   }
@@ -62,7 +62,8 @@ ScreenRow entry_row(const ClusterRanking& ranking, const ClusterEntry& entry,
                           score(entry.score.with_slowdown), score(entry.score.without_slowdown),
                           entry.is_hook ? "-" : hidden_cell(verdict, entry.cases)},
                 .footnotes = footnotes_of(cases, verdict, entry.cases)};
-  if (entry.half_weights && first.strategy == "fsdp") row.footnotes.insert(Footnote::kBatchNorms);
+  if (entry.half_weights && first.choice.strategy == "fsdp")
+    row.footnotes.insert(Footnote::kBatchNorms);
   return row;
 }
 
@@ -88,7 +89,7 @@ ScreenTable entries_table(const ClusterRanking& ranking, std::span<const CaseRec
 void add_entries(ScreenVerdict& made, const ClusterRanking& ranking,
                  std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                  const std::string& place) {
-  made.entries.push_back({.subject = verdict_subject(cases[ranking.first_case].compressor),
+  made.entries.push_back({.subject = verdict_subject(cases[ranking.first_case].set.compressor),
                           .finding = place + lossless_finding(ranking, cases, verdict)});
   const std::string lossy = lossy_finding(ranking, cases, verdict);
   if (!lossy.empty())
@@ -152,7 +153,7 @@ Screen cluster_screen(std::span<const CaseRecord> cases, const StrategyVerdict& 
       screen.tables.push_back(models_table(ranking, cases, verdict));
       if (has_several) {
         screen.tables.back().title =
-            (has_one_place ? compressor_phrase(first.compressor) : ranking.title) + ":";
+            (has_one_place ? compressor_phrase(first.set.compressor) : ranking.title) + ":";
       }
       screen.tables.push_back(entries_table(ranking, cases, verdict));
     }

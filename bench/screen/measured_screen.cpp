@@ -39,9 +39,10 @@ Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVer
   screen.conditions.device = "Simulated, nothing was run.";
   screen.conditions.job = fmt::format(
       "Jobs: {}, with {}{} on the config's link ({:.6g} Gbit/s, {} of latency){}. {}", verdict.jobs,
-      counted(first.ranks, "rank"), first.accelerator.empty() ? "" : " of " + first.accelerator,
-      first.gbps, human_time(first.latency_us.value_or(0) * 1e3),
-      first.ratio_fit ? ", which is slowed or the layers scaled to reach the ratios" : "",
+      counted(first.job.ranks, "rank"),
+      first.job.accelerator.empty() ? "" : " of " + first.job.accelerator, first.job.gbps,
+      human_time(first.job.latency_us.value_or(0) * 1e3),
+      first.job.ratio_fit ? ", which is slowed or the layers scaled to reach the ratios" : "",
       densities_text(cases, verdict.rows));
   screen.conditions.job.erase(screen.conditions.job.find_last_not_of(' ') + 1);
   screen.warnings[Warning::kSkippedJobs] = skipped_jobs_text(cases, verdict);

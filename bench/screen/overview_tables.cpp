@@ -50,7 +50,8 @@ std::string matrix_cell(std::span<const CaseRecord> cases, const StrategyVerdict
   if (row != nullptr) {
     step = step_cell(*row);
   } else if (verdict.launches == 1 && is_timed(cases[index])) {
-    step = step_in_ms(cases[index].summary.value().median, cases[index].summary.value().median);
+    step = step_in_ms(cases[index].timed.summary.value().median,
+                      cases[index].timed.summary.value().median);
   } else {
     return facts.status == CaseStatus::kOk ? "-" : name_of(facts.status);
   }
@@ -122,10 +123,10 @@ ScreenTable matrix_table(std::span<const CaseRecord> cases, const StrategyVerdic
 }
 
 std::string job_label(std::span<const CaseRecord> cases, const CaseRecord& job) {
-  std::string label = fmt::format("{}, batch {}", job.workload, job.batch);
-  const bool ranks_differ =
-      std::ranges::count(cases, job.ranks, &CaseRecord::ranks) < std::ssize(cases);
-  return ranks_differ ? label + ", " + counted(job.ranks, "rank") : label;
+  std::string label = fmt::format("{}, batch {}", job.job.model, job.job.batch);
+  const bool ranks_differ = std::ranges::any_of(
+      cases, [&](const CaseRecord& other) { return other.job.ranks != job.job.ranks; });
+  return ranks_differ ? label + ", " + counted(job.job.ranks, "rank") : label;
 }
 
 ScreenRow job_row(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
@@ -198,7 +199,8 @@ ScreenRow score_row(std::span<const CaseRecord> cases, const StrategyVerdict& ve
   }
   for (const double ratio : ratios) {
     const auto own = std::ranges::find_if(verdict.scores, [&](const Scores& scores) {
-      return scores.compressor == cases[strategy.cases[0]].compressor && scores.comm_ratio == ratio;
+      return scores.compressor == cases[strategy.cases[0]].set.compressor &&
+             scores.comm_ratio == ratio;
     });
     row.cells.push_back(
         score_text(scored(own == verdict.scores.end() ? nullptr : &*own, strategy.label)));
@@ -236,7 +238,7 @@ std::vector<ScreenTable> overview_tables(std::span<const CaseRecord> cases,
   const StepMatrix matrix = step_matrix(cases, verdict);
   std::set<std::string> models;
   for (const CaseRecord& record : cases) {
-    if (!is_skipped(record.ratio_fit)) models.insert(record.workload);
+    if (!is_skipped(record.job.ratio_fit)) models.insert(record.job.model);
   }
   const bool lacks_scores = std::ranges::any_of(verdict.headlines, [](const Headline& headline) {
     return headline.rule != Headline::Rule::kScore;

@@ -42,7 +42,7 @@ std::string hidden_cell(const StrategyVerdict& verdict, std::span<const std::siz
     if (!row.hidden) return "-";
     hidden += *row.hidden;
     slowdown += row.compute_slowdown.value_or(0);
-    is_untypical = is_untypical || std::ranges::count(row.flags, kUntypicalTimelineFlag) > 0;
+    is_untypical = is_untypical || row.flags.has(Flag::kUntypicalTimeline);
   }
   const auto count = static_cast<double>(indices.size());
   std::string cell = hidden_text(hidden / count, std::nullopt);
@@ -52,7 +52,7 @@ std::string hidden_cell(const StrategyVerdict& verdict, std::span<const std::siz
 
 Term ratio_term(std::span<const CaseRecord> cases) {
   const bool of_compressed = std::ranges::any_of(cases, [](const CaseRecord& record) {
-    return record.compressor != "none" && !counted_compressor(record.ratio_fit).empty();
+    return record.set.compressor != "none" && !counted_compressor(record.job.ratio_fit).empty();
   });
   return of_compressed ? Term::kRatioOfCompressed : Term::kRatio;
 }

@@ -212,7 +212,7 @@ class EntryWriter {
     for (const JobRanking* ranking : rankings_) {
       const auto& dense = ranking->job_baseline;
       if (!verdict_.has_several_jobs() || !ranking->baseline || !dense ||
-          cases_[*dense].compressor != "none")
+          cases_[*dense].set.compressor != "none")
         continue;
       if (const auto& change = ranking->row_of(*ranking->baseline)->job_change)
         factors.push_back(1 + change->value);
@@ -239,7 +239,7 @@ std::string baseline_name(std::span<const CaseRecord> cases, const StrategyVerdi
   std::set<std::string> compressors;
   for (const JobRanking& ranking : verdict.rankings) {
     if (const auto baseline = verdict.shown_baseline(ranking))
-      compressors.insert(cases[*baseline].compressor);
+      compressors.insert(cases[*baseline].set.compressor);
   }
   if (compressors.empty()) return "";
   if (compressors.size() > 1) return "DDP's default with the same compressor";
@@ -261,12 +261,15 @@ ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdi
     made.entries.push_back({.subject = verdict_subject(headline.compressor),
                             .finding = EntryWriter(evidence, verdict, headline, device).text()});
   }
-  if (made.entries.empty() && std::ranges::any_of(cases, sends_nothing, &CaseRecord::flags))
+  const auto has_one_rank = [](const CaseRecord& record) {
+    return sends_nothing(record.outcome.flags);
+  };
+  if (made.entries.empty() && std::ranges::any_of(cases, has_one_rank))
     made.entries.push_back({.subject = "none", .finding = one_rank_text(device) + "."});
   // The settings are compared by the samples of one launch.
   if (verdict.launches > 1) return made;
   for (const CaseList& sweep : nccl_sweeps(cases, verdict)) {
-    if (cases[sweep[0]].ranks == 1) continue;
+    if (cases[sweep[0]].job.ranks == 1) continue;
     made.entries.push_back(
         {.subject = "NCCL for " + case_name(cases[sweep[0]], verdict.rows[sweep[0]]),
          .finding = best_setting_text(cases, sweep)});

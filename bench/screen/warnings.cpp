@@ -25,22 +25,17 @@ void add_new_text(std::vector<std::string>& texts, std::string text) {
   if (!text.empty()) add_if_new(texts, std::move(text));
 }
 
-bool has_row_flag(const CaseRow& row, std::string_view flag) {
-  return std::ranges::count(row.flags, flag) > 0;
-}
-
 class WarningFinder {
  public:
   WarningFinder(const StepEvidence& evidence, const StrategyVerdict& verdict)
       : evidence_(evidence), cases_(evidence.cases()), verdict_(verdict) {}
 
   // Puts the names of the flagged cases into `sentence`, or returns "" if there are none.
-  [[nodiscard]] std::string on_flagged(std::initializer_list<std::string_view> flags,
+  [[nodiscard]] std::string on_flagged(std::initializer_list<Flag> flags,
                                        fmt::format_string<std::string> sentence) const {
     CaseList found;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
-      if (std::ranges::find_first_of(verdict_.rows[i].flags, flags) != verdict_.rows[i].flags.end())
-        found.push_back(i);
+      if (verdict_.rows[i].flags.has_any(flags)) found.push_back(i);
     }
     return found.empty() ? "" : fmt::format(sentence, names(found));
   }
@@ -74,11 +69,11 @@ class WarningFinder {
       for (std::size_t launch = 1; launch < evidence_.launches(); ++launch) {
         const CaseRecord& other = evidence_.cases(launch)[i];
         if (is_timed(other) &&
-            (!is_timed(*fewest) || other.summary->count < fewest->summary->count))
+            (!is_timed(*fewest) || other.timed.summary->count < fewest->timed.summary->count))
           fewest = &other;
       }
       worst.push_back(*fewest);
-      worst.back().flags = verdict_.rows[i].flags;
+      worst.back().outcome.flags = verdict_.rows[i].flags;
     }
     return distrust_text(worst, "the times marked \"!\"");
   }
@@ -88,7 +83,7 @@ class WarningFinder {
     CaseList found;
     double largest = 0;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
-      if (!has_row_flag(verdict_.rows[i], kStalledStepsFlag)) continue;
+      if (!verdict_.rows[i].flags.has(Flag::kStalledSteps)) continue;
       found.push_back(i);
       largest = std::max(largest, stalling_of(evidence_, i).value_or(0));
     }
@@ -104,7 +99,8 @@ class WarningFinder {
     std::vector<std::string> sentences;
     for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
       for (const CaseRecord& record : evidence_.cases(launch)) {
-        for (const Finding& finding : record.findings) add_new_text(sentences, finding.sentence());
+        for (const Finding& finding : record.set.findings)
+          add_new_text(sentences, finding.sentence());
       }
     }
     return join(sentences, " ");
@@ -113,7 +109,7 @@ class WarningFinder {
   // The cases of a single job have rows, which say this.
   [[nodiscard]] std::string unmeasured() const {
     const auto status = [](const CaseRecord& record, const CaseRow& row) {
-      return is_skipped(record.ratio_fit) ? "" : status_remark(row);
+      return is_skipped(record.job.ratio_fit) ? "" : status_remark(row);
     };
     return verdict_.has_several_jobs() ? on_each_text(status, "Of {}, the status is {}.") : "";
   }
@@ -133,7 +129,7 @@ class WarningFinder {
     for (std::size_t launch = 0; launch < evidence_.launches(); ++launch) {
       for (std::size_t i = 0; i < cases_.size(); ++i) {
         const auto missed = missed_link_cost(evidence_.cases(launch)[i]);
-        const bool is_flagged = has_row_flag(verdict_.rows[i], kOtherLinkCostsFlag);
+        const bool is_flagged = verdict_.rows[i].flags.has(Flag::kOtherLinkCosts);
         if (!is_flagged || !missed || missed->share_of_step <= largest) continue;
         largest = missed->share_of_step;
         text = fmt::format(
@@ -149,8 +145,8 @@ class WarningFinder {
   [[nodiscard]] std::string sending_is_compute() const {
     std::vector<std::string> jobs;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
-      if (!has_row_flag(verdict_.rows[i], kSendingComputesFlag)) continue;
-      const std::string& compressor = cases_[i].compressor;
+      if (!verdict_.rows[i].flags.has(Flag::kSendingIsCompute)) continue;
+      const std::string& compressor = cases_[i].set.compressor;
       add_new_text(jobs, job_name(cases_, verdict_, i) +
                              (compressor == "none" ? "" : " with " + compressor));
     }
@@ -163,11 +159,13 @@ class WarningFinder {
   // The remedy must be one that this run's config accepts.
   [[nodiscard]] std::string host_bound(const Result& first) const {
     const std::string finding =
-        on_flagged({kHostBoundFlag}, "In {}, the GPU waited for its host to launch its work.");
+        on_flagged({Flag::kHostBound}, "In {}, the GPU waited for its host to launch its work.");
     if (finding.empty()) return "";
-    const auto is_compressed = [](const CaseRecord& record) { return record.compressor != "none"; };
+    const auto is_compressed = [](const CaseRecord& record) {
+      return record.set.compressor != "none";
+    };
     const auto has_fitted_batch = [](const CaseRecord& record) {
-      return record.ratio_fit && record.ratio_fit->by_batch;
+      return record.job.ratio_fit && record.job.ratio_fit->by_batch;
     };
     const bool has_graphs = first.config->is_object() && first.config->value("graphs", false);
     const bool takes_graphs = !has_graphs && std::ranges::none_of(cases_, is_compressed);
@@ -193,21 +191,22 @@ class WarningFinder {
 
   [[nodiscard]] std::string ended_searches() const {
     const std::string finding = on_flagged(
-        {kSearchLimitFlag, "search_cut_short"},
+        {Flag::kSearchLimit, Flag::kSearchCutShort},
         "In {}, the search for the buckets ended early, so it may have missed better ones.");
     const bool ran_out_of_time = std::ranges::any_of(
-        verdict_.rows, [](const CaseRow& row) { return has_row_flag(row, "search_cut_short"); });
+        verdict_.rows, [](const CaseRow& row) { return row.flags.has(Flag::kSearchCutShort); });
     return ran_out_of_time ? finding + " A large --budget gives it more time." : finding;
   }
 
   [[nodiscard]] std::string faster_than_eager() const {
     for (const CaseRecord& record : cases_) {
-      if (!record.compute || std::ranges::count(record.flags, kFasterThanEagerFlag) == 0) continue;
+      if (!record.set.compute || !record.outcome.flags.has(Flag::kFasterThanEager)) continue;
       return fmt::format(
           "The compute{} takes {} here, but about {} in eager PyTorch, so a training may gain "
           "less.",
-          verdict_.has_several_jobs() ? " of " + record.workload : "",
-          human_time(record.compute_alone_ns.value_or(0)), human_time(record.compute->eager_ns));
+          verdict_.has_several_jobs() ? " of " + record.job.model : "",
+          human_time(record.compute_alone_ns.value_or(0)),
+          human_time(record.set.compute->eager_ns));
     }
     return "";
   }
@@ -223,8 +222,8 @@ class WarningFinder {
         const auto is_this_strategy = [&](std::size_t other) {
           return verdict_.rows[other].label == verdict_.rows[i].label;
         };
-        if (cases_[i].compressor == headline.compressor &&
-            has_row_flag(verdict_.rows[i], "plan_sensitive") &&
+        if (cases_[i].set.compressor == headline.compressor &&
+            verdict_.rows[i].flags.has(Flag::kPlanSensitive) &&
             std::ranges::any_of(named, is_this_strategy))
           add_new_text(labels, case_name(cases_[i], verdict_.rows[i]));
       }
@@ -260,17 +259,17 @@ std::string other_compressor_costs(const Result& result) {
   std::string text;
   double largest = 0;
   for (const CaseRecord& record : result.cases) {
-    // Older results lack the flag, so this asks its rule again.
     const bool has_given_costs =
-        record.compression && result.profiles.contains(record.profile) &&
-        std::ranges::count(result.calibrations, record.profile, &Calibration::profile) == 0;
+        record.timed.compression && result.profiles.contains(record.set.profile) &&
+        std::ranges::count(result.calibrations, record.set.profile, &Calibration::profile) == 0;
     if (!has_given_costs) continue;
-    const auto missed = missed_compressor_cost(record, result.profiles.at(record.profile), copies);
+    const auto missed =
+        missed_compressor_cost(record, result.profiles.at(record.set.profile), copies);
     if (!missed || missed->share_of_step <= largest) continue;
     largest = missed->share_of_step;
     text = fmt::format(
         "The plans for {} assume that it takes {} in a step of {}, but it took {}.{}",
-        record.compressor, human_time(missed->assumed_ns), record.strategy,
+        record.set.compressor, human_time(missed->assumed_ns), record.choice.strategy,
         human_time(missed->took_ns),
         has_real_compute(result)
             ? ""
@@ -280,23 +279,23 @@ std::string other_compressor_costs(const Result& result) {
 }
 
 std::string throttling_text(const CaseRecord& record, const CaseRow& /*row*/) {
-  return join_with_and(record.clocks.throttled_by());
+  return join_with_and(record.timed.clocks.throttled_by());
 }
 
 std::string unused_setting_text(const CaseRecord& record, const CaseRow& /*row*/) {
-  return record.not_used;
+  return record.outcome.not_used;
 }
 
 std::string objection_text(const CaseRecord& record, const CaseRow& /*row*/) {
-  return record.account ? record.account->objection : "";
+  return record.recorded.device_records ? record.recorded.device_records->objection : "";
 }
 
 std::string wasteful_compressor(const CaseRecord& record, const CaseRow& /*row*/) {
-  return relative_sent_bytes(record) > 1 ? record.compressor : "";
+  return relative_sent_bytes(record) > 1 ? record.set.compressor : "";
 }
 
 std::string replaced_name(const CaseRecord& record, const CaseRow& row) {
-  return row.replaces_built_in ? record.strategy : "";
+  return row.replaces_built_in ? record.choice.strategy : "";
 }
 
 }  // namespace
@@ -305,9 +304,9 @@ std::string skipped_jobs_text(std::span<const CaseRecord> cases, const StrategyV
   std::vector<std::string> sentences;
   for (const JobRanking& ranking : verdict.rankings) {
     const std::size_t first = ranking.cases.front();
-    if (!is_skipped(cases[first].ratio_fit)) continue;
+    if (!is_skipped(cases[first].job.ratio_fit)) continue;
     add_new_text(sentences, fmt::format("{} was skipped: {}.", job_name(cases, verdict, first),
-                                        cases[first].reason));
+                                        cases[first].outcome.reason));
   }
   if (const std::size_t jobs = sentences.size(); jobs > kMaxWarnedNames + 1) {
     sentences.resize(kMaxWarnedNames);
@@ -321,7 +320,7 @@ std::string left_out_of_scores_text(std::span<const CaseRecord> cases,
   std::vector<std::string> sentences;
   for (Scores scores : verdict.scores) {
     std::erase_if(scores.left_out_rankings, [&](std::size_t k) {
-      return is_skipped(cases[verdict.rankings[k].cases.front()].ratio_fit);
+      return is_skipped(cases[verdict.rankings[k].cases.front()].job.ratio_fit);
     });
     if (!scores.comm_ratio) add_new_text(sentences, left_out_of_score_text(cases, verdict, scores));
   }
@@ -336,7 +335,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
       {Warning::kSkippedJobs, skipped_jobs_text(evidence.cases(), verdict)},
       {Warning::kUnusedSetting, find.on_each_text(unused_setting_text, "In {}: {}.")}};
   for (const CaseRecord& record : evidence.cases()) {
-    const auto why = why_untimed(record.flags);
+    const auto why = why_untimed(record.outcome.flags);
     if (!why) continue;
     warnings[Warning::kUntimed] = "Only the sums were verified: " + *why + ".";
     return warnings;
@@ -345,7 +344,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
       {Warning::kDistrusted, find.distrusted()},
       {Warning::kStalledSteps, find.stalled_steps()},
       {Warning::kUntypicalTimeline,
-       find.on_flagged({kUntypicalTimelineFlag},
+       find.on_flagged({Flag::kUntypicalTimeline},
                        "In {}, the recorded steps were unlike the timed ones or each other, so the "
                        "hidden share may be off.")},
       {Warning::kUnmeasured, find.unmeasured()},
@@ -354,7 +353,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
       {Warning::kReplacedBuiltIn,
        find.on_each_text(replaced_name, "In {}, your command replaces the built-in {}.")},
       {Warning::kOversubscribed,
-       find.on_flagged({"oversubscribed"},
+       find.on_flagged({Flag::kOversubscribed},
                        "In {}, the ranks had more threads than their host has CPUs, so they may "
                        "have waited for each other.")},
       {Warning::kSendingIsCompute, find.sending_is_compute()},
@@ -365,7 +364,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
       {Warning::kGpuRecordsDisagree, find.on_each_text(objection_text, "In {}, {}.")},
       {Warning::kFasterThanEager, find.faster_than_eager()},
       {Warning::kTooLargeToTrain,
-       find.on_flagged({kTooLargeToTrainFlag},
+       find.on_flagged({Flag::kTooLargeToTrain},
                        "In {}, this batch does not fit into the GPU's memory in a training with "
                        "Adam and without checkpointing, by our estimate.")},
       {Warning::kSendsMore,
@@ -375,7 +374,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
       {Warning::kUncertainPlans, find.uncertain_plans()},
       {Warning::kSearchGaveUp, find.ended_searches()},
       {Warning::kWithoutZeroWaits,
-       find.on_flagged({kZeroWaitsFlag},
+       find.on_flagged({Flag::kWithoutZeroWaits},
                        "In {}, ZeRO's waits and its all-gather are left out of the time.")},
   });
   return warnings;

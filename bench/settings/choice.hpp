@@ -5,6 +5,7 @@
 #include "bench/config/json_member.hpp"
 #include "bench/core/units.hpp"
 #include "bench/plan/timeline.hpp"
+#include "bench/result/flags.hpp"
 #include "bench/result/result.hpp"
 #include "bench/settings/setting.hpp"
 
@@ -44,9 +45,9 @@ struct Candidate {
   std::vector<std::size_t> cases{};       ///< the result's cases that have this plan and compressor
   std::vector<std::string> strategies{};  ///< the ids of the strategies of these cases
   std::string derived_from{};  ///< the strategy whose plan was shortened to these buckets, or ""
-  std::vector<std::string> doubts{};  ///< the flags for which a measured time is distrusted
-  Timeline timeline{};                ///< only where no case has one, and the page draws it
-  std::optional<PeakMemory> peak{};   ///< only in a simulation that knows its GPU
+  Flags doubts{};              ///< the flags for which a measured time is distrusted
+  Timeline timeline{};         ///< only where no case has one, and the page draws it
+  std::optional<PeakMemory> peak{};  ///< only in a simulation that knows its GPU
   /// Only for a trace: an upper bound of the memory that it adds on each rank.
   std::optional<double> added_bytes{};
   /// Only in a simulation: the step without communication, which checkpointing lengthens.

@@ -79,23 +79,25 @@ KnownPlans known_plans(std::span<const CaseRecord* const> cases) {
   const CaseRecord* fastest = nullptr;
   bool has_optimum = false;
   for (const CaseRecord* record : cases) {
-    if (!record->predicted_ns || record->plan.groups.empty()) continue;
-    has_optimum = has_optimum || record->optimal_ns.has_value();
-    if (!record->optimal_ends.empty()) known.best = record->optimal_ends;
-    if (!suits_training(record->plan, record->compressor != "none")) continue;
-    if (fastest == nullptr || record->predicted_ns < fastest->predicted_ns) fastest = record;
-    if (record->options.is_word("unit", "layer")) continue;
-    if (record->strategy == kDdpBaseline) {
-      const std::vector<Bytes> caps = ddp_setting(record->options).caps;
+    if (!record->predicted.step_ns || record->planned.plan.groups.empty()) continue;
+    has_optimum = has_optimum || record->predicted.optimal_ns.has_value();
+    if (!record->predicted.optimal_ends.empty()) known.best = record->predicted.optimal_ends;
+    if (!suits_training(record->planned.plan, record->set.compressor != "none")) continue;
+    if (fastest == nullptr || record->predicted.step_ns < fastest->predicted.step_ns)
+      fastest = record;
+    if (record->choice.options.is_word("unit", "layer")) continue;
+    if (record->choice.strategy == kDdpBaseline) {
+      const std::vector<Bytes> caps = ddp_setting(record->choice.options).caps;
       if (caps.size() == 1) known.named_caps.push_back(caps.front());
     }
-    if (record->strategy == "optimal") known.best = record->plan.ends();
-    if (record->strategy == "tuned") known.best_cap = record->plan.ends();
+    if (record->choice.strategy == "optimal") known.best = record->planned.plan.ends();
+    if (record->choice.strategy == "tuned") known.best_cap = record->planned.plan.ends();
   }
   // A search that has reached its limit once would only reach it again.
   if (known.best.empty() && !has_optimum && fastest != nullptr) {
-    known.best = fastest->plan.ends();
-    known.best_strategy = extends_robust(fastest->strategy) ? kRobustStrategy : fastest->strategy;
+    known.best = fastest->planned.plan.ends();
+    known.best_strategy =
+        extends_robust(fastest->choice.strategy) ? kRobustStrategy : fastest->choice.strategy;
   }
   return known;
 }

@@ -14,19 +14,19 @@
 namespace mergewise {
 
 std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& row) {
-  std::vector<std::string> words = row.flags;
+  std::vector<std::string> words = row.flags.names();
   // The library chooses the number of steps, and the context has what holds for all cases.
   for (const char* flag : {"few_samples", "link_emulated", "one_host"}) std::erase(words, flag);
   if (is_notably_slowed(row.hidden, row.compute_slowdown)) words.emplace_back("slower_compute");
-  for (const Finding& finding : record.findings) {
+  for (const Finding& finding : record.set.findings) {
     if (finding.must_fix) add_if_new(words, finding.kind);
   }
   if (row.missed_ratio) words.push_back(fmt::format("missed_ratio:{:.2f}", *row.missed_ratio));
   if (row.link_slowed_by) words.push_back(fmt::format("link_slowed:{:.1f}x", *row.link_slowed_by));
   if (row.time_scale.value_or(1) != 1)
     words.push_back(fmt::format("layers_scaled:{:.3g}x", row.time_scale.value()));
-  if (record.ratio_fit && record.ratio_fit->by_batch)
-    words.push_back(fmt::format("batch:{}", record.batch));
+  if (record.job.ratio_fit && record.job.ratio_fit->by_batch)
+    words.push_back(fmt::format("batch:{}", record.job.batch));
   return words;
 }
 
@@ -39,15 +39,17 @@ void StepNotes::add_timed(const std::string& name, const CaseRecord& record, con
                           bool is_fitted) {
   Timed& timed = timed_[name];
   // The library first tries fewer steps, and reports none of those tries.
-  if (timed.steps != record.samples_ns.size()) {
-    timed = {
-        .plan_hash = record.plan_hash, .is_fitted = is_fitted, .steps = record.samples_ns.size()};
+  if (timed.steps != record.timed.samples_ns.size()) {
+    timed = {.plan_hash = record.planned.hash,
+             .is_fitted = is_fitted,
+             .steps = record.timed.samples_ns.size()};
   }
   for (const std::string& word : label_words(record, row)) add_if_new(timed.words, word);
-  for (const Finding& finding : record.findings) warn(finding.sentence());
-  if (!record.not_used.empty()) warn(fmt::format("In {}: {}.", name, record.not_used));
-  if (record.account && !record.account->objection.empty())
-    warn(fmt::format("In {}, {}.", name, record.account->objection));
+  for (const Finding& finding : record.set.findings) warn(finding.sentence());
+  if (!record.outcome.not_used.empty())
+    warn(fmt::format("In {}: {}.", name, record.outcome.not_used));
+  if (record.recorded.device_records && !record.recorded.device_records->objection.empty())
+    warn(fmt::format("In {}, {}.", name, record.recorded.device_records->objection));
 }
 
 void StepNotes::warn(const std::string& sentence) {

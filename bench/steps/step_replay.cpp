@@ -63,18 +63,18 @@ StepOutcome StepReplay::time(std::size_t index, std::int64_t steps) {
 void StepReplay::unload() {
   loaded_cases_.clear();
   replay_.reset();
-  loaded_set_.clear();
+  loaded_set_.reset();
 }
 
 const SetCosts& StepReplay::load(const CaseSet& single) {
-  const std::string id = id_of(*single.job, single.ranks, single.compressor);
-  if (id != loaded_set_) {
+  const SetKey key = single.key();
+  if (key != loaded_set_) {
     unload();
     replay_.emplace(preparer_.load(single));
-    loaded_set_ = id;
+    loaded_set_ = key;
   }
-  if (!costs_.contains(id)) costs_.emplace(id, preparer_.measure_costs(single, *replay_));
-  return costs_.at(id);
+  if (!costs_.contains(key)) costs_.emplace(key, preparer_.measure_costs(single, *replay_));
+  return costs_.at(key);
 }
 
 // A case is planned alone, so that a filter also spares the searches of the others.

@@ -61,10 +61,10 @@ class StepReplay {
   std::vector<CaseSet> singles_;
   const Budget budget_;
   SetPreparer preparer_;
-  std::map<std::string, SetCosts> costs_;  // by the id of the set
+  std::map<SetKey, SetCosts> costs_;
   std::map<std::size_t, PlannedSet> plans_;
   std::map<std::size_t, StepOutcome> without_times_;
-  std::string loaded_set_;
+  std::optional<SetKey> loaded_set_;
   std::optional<Replay> replay_;
   std::map<std::size_t, LoadedCase> loaded_cases_;  // They refer to `replay_`.
 };

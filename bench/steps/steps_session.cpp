@@ -33,11 +33,11 @@ enum class StepsEnd { kFine, kAllSkipped, kCaseFailed, kOutputLost };
 
 // The library's CSV needs the same counters in every row.
 void report_steps(benchmark::State& state, const CaseRecord& record, const CaseRow& row) {
-  auto sample = record.samples_ns.begin();
+  auto sample = record.timed.samples_ns.begin();
   for ([[maybe_unused]] auto step : state) state.SetIterationTime(*sample++ / 1e9);
-  if (!sends_nothing(record.flags)) {
+  if (!sends_nothing(record.outcome.flags)) {
     state.counters["hidden"] = row.hidden.value_or(0);
-    state.counters["exposed_ms"] = record.breakdown.value().exposed_ns / 1e6;
+    state.counters["exposed_ms"] = record.recorded.breakdown.value().exposed_ns / 1e6;
   }
   state.counters["buckets"] = static_cast<double>(row.buckets.at(0));
   state.SetLabel(join(label_words(record, row), " "));

@@ -19,11 +19,11 @@ bool has_default_caps(const Options& options) {
           caps.back() == kUsual.back());
 }
 
-bool is_default_ddp(const CaseRecord& record) {
+bool is_default_ddp(const CaseChoice& choice) {
   // That argument is part of the default if the model needs it, and nobody has named it.
   const bool names_find_unused =
-      record.named_options.value_or(record.options).is_word(kFindUnused, "true");
-  return record.strategy == kDdpBaseline && !names_find_unused && has_default_caps(record.options);
+      choice.named_options.value_or(choice.options).is_word(kFindUnused, "true");
+  return choice.strategy == kDdpBaseline && !names_find_unused && has_default_caps(choice.options);
 }
 
 std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std::size_t>& of_plan) {
@@ -31,11 +31,11 @@ std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std:
   for (const std::size_t i : of_plan) {
     // DDP's default and `robust` are preferred only if their measurement is as trustworthy as the
     // current choice.
-    if (cases[i].summary.value().count < kMinSamplesForInterval ||
-        distrust_causes(cases[i]).size() > distrust_causes(cases[named]).size())
+    if (cases[i].timed.summary.value().count < kMinSamplesForInterval ||
+        distrust_causes(cases[i]).names().size() > distrust_causes(cases[named]).names().size())
       continue;
-    if (is_default_ddp(cases[i])) return i;
-    if (cases[i].strategy == kRobustStrategy) named = i;
+    if (is_default_ddp(cases[i].choice)) return i;
+    if (cases[i].choice.strategy == kRobustStrategy) named = i;
   }
   return named;
 }

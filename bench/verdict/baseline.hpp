@@ -13,7 +13,7 @@ namespace mergewise {
 /// Returns whether these options of the strategy `ddp` give the caps of PyTorch's default.
 [[nodiscard]] bool has_default_caps(const Options& options);
 
-[[nodiscard]] bool is_default_ddp(const CaseRecord& record);
+[[nodiscard]] bool is_default_ddp(const CaseChoice& choice);
 
 /// Returns the case whose name and time stand for several timed cases of one plan, in the verdict
 /// and in the advice. It is DDP's default, or else `robust`, or else typical_case().

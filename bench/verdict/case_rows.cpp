@@ -33,10 +33,10 @@ struct PrintedCase {
 void add_printed_times(PrintedCase& own, VerdictBasis basis) {
   const CaseRecord& record = own.record;
   if (basis == VerdictBasis::kPredicted) {
-    own.step_ns = own.predicted_ns = record.predicted_ns;
+    own.step_ns = own.predicted_ns = record.predicted.step_ns;
   } else if (basis == VerdictBasis::kMeasured && is_timed(record)) {
-    own.step_ns = record.summary.value().median;
-    own.predicted_ns = record.predicted_ns;
+    own.step_ns = record.timed.summary.value().median;
+    own.predicted_ns = record.predicted.step_ns;
   }
   if (const RankedCase* const ranked = own.ranking.row_of(own.index)) {
     own.step_ns = ranked->step_ns;
@@ -76,21 +76,21 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
   };
   const auto steps = ends(own.interval_ns);
   const auto changes = ends(change != nullptr ? change->interval : std::nullopt);
-  const double gbps = record.link ? record.link->gbps : record.gbps;
+  const double gbps = record.timed.link ? record.timed.link->gbps : record.job.gbps;
   return {
       {"case", std::to_string(own.index)},
       {"job", std::to_string(own.ranking.job)},
-      {"workload", csv_text(record.workload)},
-      {"batch", std::to_string(record.batch)},
-      {"requested_comm_ratio", csv_number(requested_ratio(record.ratio_fit))},
-      {"accelerator", csv_text(record.accelerator)},
-      {"cluster", csv_text(record.cluster)},
+      {"workload", csv_text(record.job.model)},
+      {"batch", std::to_string(record.job.batch)},
+      {"requested_comm_ratio", csv_number(requested_ratio(record.job.ratio_fit))},
+      {"accelerator", csv_text(record.job.accelerator)},
+      {"cluster", csv_text(record.job.cluster)},
       {"network_gbps", gbps > 0 ? csv_number(gbps) : ""},
-      {"ranks", std::to_string(record.ranks)},
-      {"compressor", csv_text(record.compressor)},
-      {"strategy", csv_text(record.strategy)},
+      {"ranks", std::to_string(record.job.ranks)},
+      {"compressor", csv_text(record.set.compressor)},
+      {"strategy", csv_text(record.choice.strategy)},
       {"label", csv_text(row.label)},
-      {"sweep", csv_text(record.sweep)},
+      {"sweep", csv_text(record.choice.sweep)},
       {"simulated", verdict.basis == VerdictBasis::kPredicted ? "True" : "False"},
       {"launches", std::to_string(verdict.launches)},
       {"status", name_of(row.status)},
@@ -107,12 +107,12 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
       {"hidden_fraction", csv_number(row.hidden)},
       {"predicted_ns", csv_number(own.predicted_ns)},
       {"needs", row.needs ? name_of(*row.needs) : ""},
-      {"flags", csv_text(join(row.flags, " "))},
+      {"flags", csv_text(join(row.flags.names(), " "))},
       {"reason", csv_text(row.reason)},
       {"tuned", csv_text(tuned_text(row))},
       {"link_slowed_by", csv_number(row.link_slowed_by)},
       {"time_scale", csv_number(row.time_scale)},
-      {"distrust", join(row.distrust, " ")},
+      {"distrust", join(row.distrust.names(), " ")},
       {"swept", csv_text(options_text(row.swept))}};
 }
 
@@ -166,18 +166,18 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) 
   if (change == "-" && !own.ranking.baseline && own.ranking.row_of(own.index) != nullptr)
     change =
         change_text(own.step_ns.value() / own.ranking.rows[0].step_ns - 1) + " over the fastest";
-  std::vector<std::string> remarks = row.flags;
+  std::vector<std::string> remarks = row.flags.names();
   if (!row.distrust.empty()) remarks.emplace_back("do not trust this time");
   std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
   std::ranges::move(adaptation_remarks(row), std::back_inserter(remarks));
   if (row.default_density) remarks.push_back(fmt::format("density={}", *row.default_density));
-  if (!record.sweep.empty()) remarks.push_back("NCCL: " + record.sweep);
+  if (!record.choice.sweep.empty()) remarks.push_back("NCCL: " + record.choice.sweep);
   if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));
   const bool predicted = verdict.basis == VerdictBasis::kPredicted;
   const std::string missed =
       row.missed_ratio ? " (it has a ratio of " + ratio_text(*row.missed_ratio) + ")" : "";
   return {{"job", markdown_text(setting_label(record) + missed)},
-          {"compressor", markdown_text(record.compressor)},
+          {"compressor", markdown_text(record.set.compressor)},
           {"strategy", markdown_text(row.label)},
           {"buckets", buckets_text(row)},
           {predicted ? "predicted step in ms" : "step in ms (95 % interval)", step},

@@ -10,7 +10,7 @@ namespace mergewise {
 
 std::optional<ChangeRange> change_range(std::span<const CaseRecord> cases,
                                         const StrategyVerdict& verdict, std::size_t index) {
-  const Scores* const scores = verdict.overall_scores(cases[index].compressor);
+  const Scores* const scores = verdict.overall_scores(cases[index].set.compressor);
   if (scores == nullptr) return std::nullopt;
   const auto scored =
       std::ranges::find(scores->rows, verdict.rows[index].label, &ScoredStrategy::label);

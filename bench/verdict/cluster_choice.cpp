@@ -31,9 +31,10 @@ bool gains_only_in_the_mean(const ClusterEntry& entry) {
 }  // namespace
 
 std::optional<double> single_cap_mb(const CaseRecord& record) {
-  if (record.tuned.contains(kBucketCapMb)) return record.tuned.number(kBucketCapMb);
-  if (record.strategy != kDdpBaseline || !record.options.contains("cap_bytes")) return std::nullopt;
-  const std::vector<Bytes> caps = ddp_caps(resolve(Ddp().options(), record.options));
+  if (record.planned.tuned.contains(kBucketCapMb)) return record.planned.tuned.number(kBucketCapMb);
+  if (record.choice.strategy != kDdpBaseline || !record.choice.options.contains("cap_bytes"))
+    return std::nullopt;
+  const std::vector<Bytes> caps = ddp_caps(resolve(Ddp().options(), record.choice.options));
   if (std::ranges::count(caps, caps.front()) < std::ssize(caps)) return std::nullopt;
   return roundest_mebibytes(caps.front(), caps.front());
 }
@@ -41,11 +42,11 @@ std::optional<double> single_cap_mb(const CaseRecord& record) {
 void choose_settings(ClusterRanking& ranking, std::span<const CaseRecord> cases) {
   // With find_unused_parameters, DDP fills its buckets in another order than the planners do.
   const bool finds_unused = std::ranges::any_of(ranking.baselines, [&](std::size_t index) {
-    return cases[index].options.is_word(kFindUnused, "true");
+    return cases[index].choice.options.is_word(kFindUnused, "true");
   });
   const auto suits_ddp = [&](const ClusterEntry& entry) {
     return entry.needs == PlanNeeds::kDdp && !gains_only_in_the_mean(entry) &&
-           (!finds_unused || cases[entry.cases.front()].strategy == kDdpBaseline);
+           (!finds_unused || cases[entry.cases.front()].choice.strategy == kDdpBaseline);
   };
   const auto has_one_cap = [&](const ClusterEntry& entry) {
     return suits_ddp(entry) && single_cap_mb(cases[entry.cases.front()]).has_value();

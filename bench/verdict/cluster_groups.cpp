@@ -31,7 +31,7 @@ std::string heading_of(SentTypes types, int bytes) {
 
 bool hook_has_own_baseline(const ClusterRanking& ranking, std::span<const CaseRecord> cases) {
   if (ranking.baselines.empty()) return false;
-  const std::optional<HookStep>& hook = cases[ranking.baselines.front()].with_hook;
+  const std::optional<HookStep>& hook = cases[ranking.baselines.front()].predicted.with_hook;
   return hook && hook->uncompressed;
 }
 

@@ -17,8 +17,8 @@ using ClusterJobs = std::vector<const JobRanking*>;
 std::vector<ClusterJobs> jobs_by_cluster(std::span<const CaseRecord> cases,
                                          const StrategyVerdict& verdict) {
   const auto key_of = [](const CaseRecord& record) {
-    return std::tuple(record.cluster, record.gbps, record.ranks, record.accelerator,
-                      record.compressor, requested_ratio(record.ratio_fit));
+    return std::tuple(record.job.cluster, record.job.gbps, record.job.ranks, record.job.accelerator,
+                      record.set.compressor, requested_ratio(record.job.ratio_fit));
   };
   std::map<decltype(key_of({})), std::size_t> places;
   std::vector<ClusterJobs> groups;
@@ -32,8 +32,8 @@ std::vector<ClusterJobs> jobs_by_cluster(std::span<const CaseRecord> cases,
 }
 
 bool has_both_steps(const CaseRecord& record) {
-  return record.predicted_ns > 0 && record.without_slowdown_ns > 0 && !exceeds_memory(record) &&
-         !lacks_its_gather(record);
+  return record.predicted.step_ns > 0 && record.predicted.without_slowdown_ns > 0 &&
+         !exceeds_memory(record) && !lacks_its_gather(record);
 }
 
 ChangePair changes_against(const StepPair& baseline, const StepPair& steps) {
@@ -45,8 +45,8 @@ ChangePair changes_against(const StepPair& baseline, const StepPair& steps) {
 constexpr int kAllReducedBytes = 8;
 
 bool counts_bytes(const CaseRecord& baseline) {
-  return baseline.grad_dtype == DType::kFloat32 && baseline.compressor == "none" &&
-         baseline.sent_bytes > 0;
+  return baseline.job.grad_dtype == DType::kFloat32 && baseline.set.compressor == "none" &&
+         baseline.planned.sent_bytes > 0;
 }
 
 std::optional<int> bytes_per_parameter(const ClusterEntry& entry, const ClusterRanking& ranking,
@@ -55,8 +55,8 @@ std::optional<int> bytes_per_parameter(const ClusterEntry& entry, const ClusterR
   for (std::size_t job = 0; job < entry.cases.size(); ++job) {
     const CaseRecord& baseline = cases[ranking.baselines[job]];
     if (!counts_bytes(baseline)) return std::nullopt;
-    const double sent = cases[entry.cases[job]].sent_bytes.value_or(0);
-    shares.push_back(entry.is_hook ? 0.5 : sent / baseline.sent_bytes.value());
+    const double sent = cases[entry.cases[job]].planned.sent_bytes.value_or(0);
+    shares.push_back(entry.is_hook ? 0.5 : sent / baseline.planned.sent_bytes.value());
   }
   return static_cast<int>(std::lround(kAllReducedBytes * mean(shares)));
 }
@@ -83,7 +83,7 @@ void add_strategy_entry(ClusterRanking& ranking, std::span<const CaseRecord> cas
     entry.cases.push_back(index);
     entry.changes.push_back(
         changes_against(steps_of(cases[job->baseline.value()]), steps_of(record)));
-    entry.needs = std::max(entry.needs, record.needs);
+    entry.needs = std::max(entry.needs, record.planned.needs);
     entry.half_weights = entry.half_weights || rows[index].half_weights;
   }
   const auto in_any_job = [&](bool (*holds)(const CaseRecord&)) {
@@ -99,7 +99,7 @@ void add_hook_entry(ClusterRanking& ranking, std::span<const CaseRecord> cases) 
   ClusterEntry entry{
       .label = "", .kind = ClusterEntry::Kind::kLossy, .is_hook = true, .cases = ranking.baselines};
   for (const std::size_t index : ranking.baselines) {
-    const std::optional<HookStep>& hook = cases[index].with_hook;
+    const std::optional<HookStep>& hook = cases[index].predicted.with_hook;
     if (!hook) return;
     entry.label = "ddp with the " + hook->compressor + " hook";
     entry.changes.push_back(
@@ -197,7 +197,7 @@ std::vector<ClusterRanking> rank_clusters(std::span<const CaseRecord> cases,
                                           const StrategyVerdict& verdict) {
   std::vector<ClusterRanking> rankings;
   const auto has_second_step = [](const CaseRecord& record) {
-    return record.without_slowdown_ns.has_value();
+    return record.predicted.without_slowdown_ns.has_value();
   };
   if (std::ranges::none_of(cases, has_second_step)) return rankings;
   for (const ClusterJobs& jobs : jobs_by_cluster(cases, verdict))

@@ -25,19 +25,22 @@ using ClusterEntries = std::vector<ClusterEntry>;
 // A batch of one keeps the weights, the gradients and the optimizer's state.
 bool fits_at_smaller_batch(const CaseRecord& record, const PeakMemory& memory) {
   const double of_batch = memory.activations + memory.logits;
-  const double at_one = memory.needed() - of_batch + of_batch / static_cast<double>(record.batch);
+  const double at_one =
+      memory.needed() - of_batch + of_batch / static_cast<double>(record.job.batch);
   return at_one <= static_cast<double>(memory.available.value_or(0));
 }
 
 std::string why_unusable(const CaseRecord& record) {
   if (lacks_its_gather(record)) return "its time leaves out the all-gather of the parameters";
-  if (!exceeds_memory(record) || !record.memory)
-    return record.reason.empty() ? "it has no time under one of the assumptions" : record.reason;
+  if (!exceeds_memory(record) || !record.predicted.memory)
+    return record.outcome.reason.empty() ? "it has no time under one of the assumptions"
+                                         : record.outcome.reason;
   const std::string shortage =
-      fmt::format("at batch {} it needs {}, and the GPU has {}", record.batch,
-                  gib_text(record.memory->needed()),
-                  gib_text(static_cast<double>(record.memory->available.value_or(0))));
-  if (fits_at_smaller_batch(record, *record.memory)) return shortage + ", so try a smaller --batch";
+      fmt::format("at batch {} it needs {}, and the GPU has {}", record.job.batch,
+                  gib_text(record.predicted.memory->needed()),
+                  gib_text(static_cast<double>(record.predicted.memory->available.value_or(0))));
+  if (fits_at_smaller_batch(record, *record.predicted.memory))
+    return shortage + ", so try a smaller --batch";
   return shortage +
          ". To look for a sharded setting that fits, run `mergewise simulate --model MODEL` with "
          "the same flags, but without the config";
@@ -48,7 +51,7 @@ std::vector<std::string> ranking_notes(const ClusterRanking& ranking,
                                        std::span<const CaseRow> rows) {
   std::map<std::string, std::vector<std::string>> by_reason;
   for (const std::size_t index : ranking.left_out_jobs)
-    by_reason[why_unusable(cases[index])].push_back(cases[index].workload);
+    by_reason[why_unusable(cases[index])].push_back(cases[index].job.model);
   for (const std::size_t index : ranking.left_out_strategies)
     by_reason[why_unusable(cases[index])].push_back("`" + rows[index].label + "`");
   std::vector<std::string> notes;
@@ -57,7 +60,7 @@ std::vector<std::string> ranking_notes(const ClusterRanking& ranking,
   std::vector<std::string> frequent;
   for (const ClusterEntry& entry : ranking.entries) {
     const bool sends_often = std::ranges::any_of(entry.cases, [&](std::size_t index) {
-      return std::ranges::count(cases[index].flags, kSendsEachMicroBatch) > 0;
+      return cases[index].outcome.flags.has(Flag::kSendsEachMicroBatch);
     });
     if (sends_often) frequent.push_back("`" + entry.label + "`");
   }
@@ -80,7 +83,7 @@ std::string assumed_text(const ClusterRanking& ranking, std::span<const CaseReco
   };
   for (const auto* jobs : {&ranking.baselines, &ranking.left_out_jobs}) {
     for (const std::size_t index : *jobs) {
-      const Assumptions own = cases[index].assumed.value_or(Assumptions());
+      const Assumptions own = cases[index].predicted.assumed.value_or(Assumptions());
       add_new(all.values, own.values);
       add_new(all.remarks, own.remarks);
     }
@@ -166,10 +169,11 @@ class ClusterConclusion {
   }
 
   [[nodiscard]] std::string job_label(const ClusterEntry& entry, const CaseRecord& record) const {
-    const auto namesakes = std::ranges::count_if(
-        entry.cases, [&](std::size_t index) { return cases_[index].workload == record.workload; });
-    return namesakes > 1 ? fmt::format("{} at batch {}", record.workload, record.batch)
-                         : record.workload;
+    const auto namesakes = std::ranges::count_if(entry.cases, [&](std::size_t index) {
+      return cases_[index].job.model == record.job.model;
+    });
+    return namesakes > 1 ? fmt::format("{} at batch {}", record.job.model, record.job.batch)
+                         : record.job.model;
   }
 
   [[nodiscard]] std::string change_in_ddp(const ClusterEntry& entry) const {
@@ -180,7 +184,7 @@ class ClusterConclusion {
     return fmt::format(
         "use the buckets of {}, which are at {}. `mergewise plan RESULT --strategy {} --export "
         "ddp` prints them.",
-        name(entry), scores(entry), first.strategy);
+        name(entry), scores(entry), first.choice.strategy);
   }
 
   [[nodiscard]] std::string keep_ddp() const {
@@ -201,8 +205,8 @@ class ClusterConclusion {
     std::vector<std::string> sizes;
     for (const std::size_t index : entry.cases) {
       const CaseRecord& record = cases_[index];
-      if (record.tuned.values().empty()) continue;
-      sizes.push_back("`" + options_text(record.tuned) + "`");
+      if (record.planned.tuned.values().empty()) continue;
+      sizes.push_back("`" + options_text(record.planned.tuned) + "`");
       if (entry.cases.size() > 1) sizes.back() += " for " + job_label(entry, record);
     }
     if (sizes.size() > kMaxListed) sizes = {"the tuned sizes that the details list"};
@@ -300,11 +304,12 @@ class ClusterConclusion {
 }  // namespace
 
 std::string cluster_name(const CaseRecord& record) {
-  std::string text = counted(record.ranks, "rank");
-  if (!record.accelerator.empty()) text += " of " + record.accelerator;
-  text += ", " + record.cluster;
-  if (record.gbps > 0 && !record.one_node) text += fmt::format(" at {:.6g} Gbit/s", record.gbps);
-  return text + requested_ratio_text(record.ratio_fit);
+  std::string text = counted(record.job.ranks, "rank");
+  if (!record.job.accelerator.empty()) text += " of " + record.job.accelerator;
+  text += ", " + record.job.cluster;
+  if (record.job.gbps > 0 && !record.job.one_node)
+    text += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
+  return text + requested_ratio_text(record.job.ratio_fit);
 }
 
 std::string lossless_finding(const ClusterRanking& ranking, std::span<const CaseRecord> cases,
@@ -321,9 +326,9 @@ void add_sentences(ClusterRanking& ranking, std::span<const CaseRecord> cases,
                    const StrategyVerdict& verdict) {
   const CaseRecord& first = cases[ranking.first_case];
   ranking.title = "Predicted ranking on " + cluster_name(first);
-  if (first.compressor != "none") ranking.title += ", with " + first.compressor;
+  if (first.set.compressor != "none") ranking.title += ", with " + first.set.compressor;
   ranking.baseline_name = "DDP's default";
-  if (first.compressor != "none") ranking.baseline_name += " with " + first.compressor;
+  if (first.set.compressor != "none") ranking.baseline_name += " with " + first.set.compressor;
   ranking.assumed = assumed_text(ranking, cases);
   ranking.groups = entry_groups(ranking, cases);
   ranking.conclusion = ClusterConclusion(ranking, cases, verdict).sentences();

@@ -30,7 +30,7 @@ const RankedCase& row_to_name(const StepEvidence& evidence, const JobRanking& ra
     const bool named = evidence.named(twins) == row->index;
     const bool decided = ranking.standing < Standing::kTooFewSamples;
     return std::tuple(is_gain(*row), decided && row->index == ranking.baseline, named,
-                      decided && evidence.cases()[row->index].strategy == kRobustStrategy,
+                      decided && evidence.cases()[row->index].choice.strategy == kRobustStrategy,
                       -row->step_ns);
   };
   return *std::ranges::max(tied, {}, interest);
@@ -150,7 +150,7 @@ void add_leading_groups(Headline& headline, const StepEvidence& evidence,
                         const StrategyVerdict& verdict) {
   const auto label_of_case = [&](std::size_t index) { return verdict.rows[index].label; };
   for (const ClusterRanking& ranking : verdict.clusters) {
-    if (evidence.cases()[ranking.first_case].compressor != headline.compressor) continue;
+    if (evidence.cases()[ranking.first_case].set.compressor != headline.compressor) continue;
     for (const ClusterEntry& entry : ranking.entries) {
       if (entry.place != 1U || std::ranges::count(headline.leaders, entry.label, label_of_case) > 0)
         continue;
@@ -207,6 +207,13 @@ StrategyVerdict decide_verdict(const StepEvidence& evidence) {
 
 StrategyVerdict decide_verdict(std::span<const CaseRecord> cases) {
   return decide_verdict(StepEvidence(cases, false));
+}
+
+Result read_with_verdict(const std::filesystem::path& file) {
+  Result result = read_result(file);
+  if (result.cases.empty()) throw DamagedResult(file, InputError("it has no case"));
+  result.verdict = decide_verdict(StepEvidence(result.cases, result.simulated));
+  return result;
 }
 
 }  // namespace mergewise

@@ -5,6 +5,7 @@
 
 #include "bench/verdict/step_evidence.hpp"
 
+#include <filesystem>
 #include <span>
 
 namespace mergewise {
@@ -13,5 +14,8 @@ namespace mergewise {
 
 /// Decides on the measured cases of one run.
 [[nodiscard]] StrategyVerdict decide_verdict(std::span<const CaseRecord> cases);
+
+/// Returns read_result() with its verdict. Throws DamagedResult, also for a result without cases.
+[[nodiscard]] Result read_with_verdict(const std::filesystem::path& file);
 
 }  // namespace mergewise

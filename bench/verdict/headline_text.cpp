@@ -86,7 +86,7 @@ class HeadlineWriter {
     const auto& baseline = verdict_.ranking_of(first_).job_baseline;
     std::string text = change_text(change.value) + " against DDP's default";
     if (across && baseline) {
-      const std::string& compressor = cases_[*baseline].compressor;
+      const std::string& compressor = cases_[*baseline].set.compressor;
       text += compressor == "none" ? " without compression" : " with " + compressor;
     }
     if (!change.interval) return text;
@@ -98,8 +98,8 @@ class HeadlineWriter {
     const auto& change = headline_.change;
     const auto stopped_short = [&](std::string_view reason) {
       return std::ranges::any_of(cases_, [&](const CaseRecord& record) {
-        return record.stopped == reason && record.summary &&
-               record.summary->count < kMinSamplesForInterval;
+        return record.timed.stopped == reason && record.timed.summary &&
+               record.timed.summary->count < kMinSamplesForInterval;
       });
     };
     const char* remedy = "let the run finish";
@@ -208,21 +208,7 @@ class HeadlineWriter {
   std::size_t first_;
 };
 
-}  // namespace
-
-std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
-  return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
-}
-
-std::string compressor_phrase(const std::string& compressor) {
-  return compressor == "none" ? "Without compression" : "With " + compressor;
-}
-
-std::string winner_sentences(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
-                             const Headline& headline) {
-  return HeadlineWriter(cases, verdict, headline).text();
-}
-
+// Returns "" if the compressor's effect on DDP's default is not known.
 std::string compression_sentence(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                                  const std::string& compressor) {
   struct Effect {
@@ -234,7 +220,7 @@ std::string compression_sentence(std::span<const CaseRecord> cases, const Strate
   for (const JobRanking& ranking : verdict.rankings) {
     const auto& dense = ranking.job_baseline;
     if (ranking.compressor != compressor || !ranking.baseline || !dense ||
-        cases[*dense].compressor != "none")
+        cases[*dense].set.compressor != "none")
       continue;
     const RankedCase* row = ranking.row_of(*ranking.baseline);
     if (row->job_change)
@@ -267,11 +253,21 @@ std::string compression_sentence(std::span<const CaseRecord> cases, const Strate
                      join_with_and(phrases, kMaxEnumerated));
 }
 
+}  // namespace
+
+std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
+  return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
+}
+
+std::string compressor_phrase(const std::string& compressor) {
+  return compressor == "none" ? "Without compression" : "With " + compressor;
+}
+
 std::string headlines_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   std::string text;
   for (const Headline& headline : verdict.headlines) {
     for (const std::string& sentence :
-         {winner_sentences(cases, verdict, headline),
+         {HeadlineWriter(cases, verdict, headline).text(),
           compression_sentence(cases, verdict, headline.compressor)}) {
       if (!sentence.empty()) text += sentence + "\n";
     }

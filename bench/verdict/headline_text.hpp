@@ -17,17 +17,8 @@ namespace mergewise {
 /// Returns "Without compression", or a phrase such as "With topk".
 [[nodiscard]] std::string compressor_phrase(const std::string& compressor);
 
-/// Returns who is the fastest, by how much and why, or "" if only one strategy was timed.
-[[nodiscard]] std::string winner_sentences(std::span<const CaseRecord> cases,
-                                           const StrategyVerdict& verdict,
-                                           const Headline& headline);
-
-/// Returns what this compressor does to the step of DDP's default, or "" if that is not known.
-[[nodiscard]] std::string compression_sentence(std::span<const CaseRecord> cases,
-                                               const StrategyVerdict& verdict,
-                                               const std::string& compressor);
-
-/// Returns these sentences for all compressors, as lines that fit the terminal.
+/// Returns for each compressor who is the fastest, by how much and why, and what the compressor
+/// does to the step of DDP's default. The lines fit the terminal.
 [[nodiscard]] std::string headlines_text(std::span<const CaseRecord> cases,
                                          const StrategyVerdict& verdict);
 

@@ -9,21 +9,13 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
-#include <tuple>
+#include <utility>
 
 namespace mergewise {
 namespace {
 
 // A cause that explains less of a gain than this is not named.
 constexpr double kLeastCauseShare = 0.1;
-
-// Only a simulation can have two workloads with one name and batch. The cases that a resumed run
-// reads back do not have the source of their times.
-auto job_key_of(const CaseRecord& record, VerdictBasis basis) {
-  return std::tuple(record.workload_key(), record.ranks, record.accelerator, record.cluster,
-                    record.gbps, record.latency_us,
-                    basis == VerdictBasis::kPredicted ? record.times_from : std::string());
-}
 
 // Returns the cases with a step, grouped by their plans. The fastest plan comes first.
 std::vector<CaseList> sorted_plans(const StepEvidence& evidence, const CaseList& cases) {
@@ -61,12 +53,14 @@ void add_rows(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRa
 std::optional<std::size_t> find_baseline(const StepEvidence& evidence, const JobRanking& ranking) {
   const auto cases = evidence.cases();
   CaseList defaults = ranking.cases;
-  std::erase_if(defaults, [&](std::size_t i) { return !is_default_ddp(cases[i]); });
-  std::stable_partition(defaults.begin(), defaults.end(),
-                        [&](std::size_t i) { return !cases[i].options.is_word("unit", "layer"); });
+  std::erase_if(defaults, [&](std::size_t i) { return !is_default_ddp(cases[i].choice); });
+  std::stable_partition(defaults.begin(), defaults.end(), [&](std::size_t i) {
+    return !cases[i].choice.options.is_word("unit", "layer");
+  });
   for (const std::size_t i : defaults) {
     if (evidence.has_step(i)) return i;
-    if (cases[i].status != CaseStatus::kSkipped || cases[i].plan.groups.empty()) continue;
+    if (cases[i].outcome.status != CaseStatus::kSkipped || cases[i].planned.plan.groups.empty())
+      continue;
     for (const RankedCase& row : ranking.rows) {
       if (ran_same_plan(cases[i], cases[row.index])) return row.index;
     }
@@ -114,7 +108,8 @@ void rank_job(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRa
       });
   // A case that the run did not reach may be the fastest.
   if (std::ranges::any_of(ranking.cases, [&](std::size_t i) {
-        return evidence.cases()[i].status == CaseStatus::kPartial && !evidence.cases()[i].summary;
+        return evidence.cases()[i].outcome.status == CaseStatus::kPartial &&
+               !evidence.cases()[i].timed.summary;
       }))
     ranking.standing = Standing::kTooFewSamples;
   const CaseList timed = ranked_cases(ranking);
@@ -156,14 +151,16 @@ void compare_across_compressors(const StepEvidence& evidence, std::vector<JobRan
 
 std::vector<JobRanking> empty_rankings(const StepEvidence& evidence) {
   std::vector<JobRanking> rankings;
-  std::map<decltype(job_key_of({}, {})), std::size_t> jobs;
+  // Only a simulation can have two workloads with one name and batch. Their times tell them apart.
+  const bool is_simulated = evidence.basis() == VerdictBasis::kPredicted;
+  std::map<std::pair<JobKey, std::string>, std::size_t> jobs;
   for (std::size_t i = 0; i < evidence.cases().size(); ++i) {
     const CaseRecord& record = evidence.cases()[i];
-    const std::size_t job =
-        jobs.try_emplace(job_key_of(record, evidence.basis()), jobs.size()).first->second;
+    const std::pair key(key_of(record.job), is_simulated ? record.job.times_from : "");
+    const std::size_t job = jobs.try_emplace(key, jobs.size()).first->second;
     if (rankings.empty() || rankings.back().job != job ||
-        rankings.back().compressor != record.compressor)
-      rankings.push_back({.job = job, .compressor = record.compressor});
+        rankings.back().compressor != record.set.compressor)
+      rankings.push_back({.job = job, .compressor = record.set.compressor});
     rankings.back().cases.push_back(i);
   }
   return rankings;
@@ -171,7 +168,7 @@ std::vector<JobRanking> empty_rankings(const StepEvidence& evidence) {
 
 bool is_of_skipped_job(const StepEvidence& evidence, const JobRanking& ranking) {
   for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
-    if (!is_skipped(evidence.cases(launch)[ranking.cases.front()].ratio_fit)) return false;
+    if (!is_skipped(evidence.cases(launch)[ranking.cases.front()].job.ratio_fit)) return false;
   }
   return true;
 }

@@ -21,21 +21,23 @@ std::string milliseconds(Nanoseconds time) { return fixed(time / 1e6, 1); }
 
 // Adds the remarks that only GPU runs have.
 void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
-  if (const auto reasons = record.clocks.throttled_by(); !reasons.empty()) {
+  if (const auto reasons = record.timed.clocks.throttled_by(); !reasons.empty()) {
     remarks.push_back("clocks lowered by " + join(reasons, " and "));
   }
-  if (!record.not_used.empty()) remarks.push_back(record.not_used);
-  if (record.account && record.account->device.iteration_ns > 0) {
-    const Overlap& device = record.account->device;
+  if (!record.outcome.not_used.empty()) remarks.push_back(record.outcome.not_used);
+  if (record.recorded.device_records && record.recorded.device_records->device.iteration_ns > 0) {
+    const Overlap& device = record.recorded.device_records->device;
     remarks.push_back(percent_text(device.hidden_ns() / device.busy_ns, 0) +
                       " hidden by the GPU's records");
   }
-  if (record.account && !record.account->objection.empty()) {
-    remarks.push_back(record.account->objection);
+  if (record.recorded.device_records && !record.recorded.device_records->objection.empty()) {
+    remarks.push_back(record.recorded.device_records->objection);
   }
-  if (record.launches) {
-    remarks.push_back(change_text(record.launches->graph_ns / record.launches->pieces_ns - 1) +
-                      " time by graphs");
+  if (record.recorded.graph_times) {
+    remarks.push_back(
+        change_text(record.recorded.graph_times->graph_ns / record.recorded.graph_times->pieces_ns -
+                    1) +
+        " time by graphs");
   }
 }
 
@@ -54,7 +56,7 @@ std::vector<TableLine> lines_of(std::span<const CaseRecord> cases, std::span<con
 
 std::vector<std::string> remarks_of(const TableLine& line) {
   const CaseRecord& record = line.record;
-  std::vector<std::string> remarks = line.row.flags;
+  std::vector<std::string> remarks = line.row.flags.names();
   std::ranges::move(plan_remarks(record, line.row), std::back_inserter(remarks));
   add_remarks(remarks, record);
   if (const double sent = relative_sent_bytes(record); sent > 1) {
@@ -95,7 +97,7 @@ struct TimeColumn {
 
 std::vector<TimeColumn> time_columns(const JobTable& table) {
   std::vector<TimeColumn> columns{{"step [95 %]", [](const TableLine& line, Nanoseconds) {
-                                     return median_text(*line.record.summary);
+                                     return median_text(*line.record.timed.summary);
                                    }}};
   if (sends_nothing(table.lines[0].row.flags)) return columns;
   if (table.changes_header != nullptr) {
@@ -109,21 +111,22 @@ std::vector<TimeColumn> time_columns(const JobTable& table) {
   columns.push_back(
       {"hidden", [](const TableLine& line, Nanoseconds) { return hidden_text(line.row); }});
   columns.push_back({"predicted", [](const TableLine& line, Nanoseconds) {
-                       const auto& predicted = line.record.predicted_ns;
+                       const auto& predicted = line.record.predicted.step_ns;
                        return predicted ? milliseconds(*predicted) : "-";
                      }});
   columns.push_back({"pred. error", [](const TableLine& line, Nanoseconds step) {
-                       const auto& predicted = line.record.predicted_ns;
+                       const auto& predicted = line.record.predicted.step_ns;
                        return predicted ? change_text(*predicted / step - 1) : "-";
                      }});
   // A table with measured changes omits this one, so that its percentages have one baseline.
   if (table.changes_header == nullptr) {
-    columns.push_back({"over optimum", [](const TableLine& line, Nanoseconds) {
-                         const CaseRecord& record = line.record;
-                         return record.predicted_ns && record.optimal_ns > 0
-                                    ? change_text(*record.predicted_ns / *record.optimal_ns - 1)
-                                    : "-";
-                       }});
+    columns.push_back(
+        {"over optimum", [](const TableLine& line, Nanoseconds) {
+           const CaseRecord& record = line.record;
+           return record.predicted.step_ns && record.predicted.optimal_ns > 0
+                      ? change_text(*record.predicted.step_ns / *record.predicted.optimal_ns - 1)
+                      : "-";
+         }});
   }
   return columns;
 }
@@ -139,13 +142,13 @@ std::string time_table(const JobTable& table, std::vector<std::string> said) {
   for (const TableLine& line : table.lines) {
     const CaseRecord& record = line.record;
     std::vector<std::string>& row = rows.emplace_back(1, line.row.label);
-    if (!table.has_one_compressor) row.push_back(record.compressor);
+    if (!table.has_one_compressor) row.push_back(record.set.compressor);
     row.push_back(buckets_text(line.row));
     for (const TimeColumn& column : columns)
-      row.push_back(record.summary ? column.cell(line, record.summary->median) : "-");
+      row.push_back(record.timed.summary ? column.cell(line, record.timed.summary->median) : "-");
     std::vector<std::string> remarks = remarks_of(line);
     for (const std::string& remark : said) std::erase(remarks, remark);
-    row.push_back(record.summary ? join(remarks) : status_remark(line.row));
+    row.push_back(record.timed.summary ? join(remarks) : status_remark(line.row));
   }
   std::vector<std::string> header{"strategy"};
   if (!table.has_one_compressor) header.emplace_back("compressor");
@@ -157,26 +160,26 @@ std::string time_table(const JobTable& table, std::vector<std::string> said) {
 }
 
 std::string host_note(std::span<const CaseRecord> job) {
-  const auto bound = std::ranges::find_if(job, [](const CaseRecord& record) {
-    return std::ranges::count(record.flags, kHostBoundFlag) > 0;
-  });
-  if (bound == job.end() || !bound->enqueue_ns || why_untimed(bound->flags)) return "";
+  const auto bound = std::ranges::find_if(
+      job, [](const CaseRecord& record) { return record.outcome.flags.has(Flag::kHostBound); });
+  if (bound == job.end() || !bound->recorded.enqueue_ns || why_untimed(bound->outcome.flags))
+    return "";
   return fmt::format(
       "Note: in the cases marked {}, the GPU waited for its host, which needs {} to enqueue a step "
       "of {}.\n",
-      kHostBoundFlag, human_time(*bound->enqueue_ns), bound->strategy);
+      name_of(Flag::kHostBound), human_time(*bound->recorded.enqueue_ns), bound->choice.strategy);
 }
 
 std::string compute_notes(const CaseRecord& record) {
-  return record.compute ? compute_text(*record.compute) + "\n" : "";
+  return record.set.compute ? compute_text(*record.set.compute) + "\n" : "";
 }
 
 std::string verification_table(std::span<const TableLine> lines) {
   std::vector<std::vector<std::string>> rows;
   for (const auto& [record, row, change] : lines) {
     rows.push_back({row.label, row.status == CaseStatus::kOk ? "verified" : status_remark(row)});
-    if (is_swept(record)) rows.back()[0] += " " + record.sweep;
-    if (!record.not_used.empty()) rows.back()[1] += "; " + record.not_used;
+    if (is_swept(record)) rows.back()[0] += " " + record.choice.sweep;
+    if (!record.outcome.not_used.empty()) rows.back()[1] += "; " + record.outcome.not_used;
   }
   return format_table({"strategy", "sums"}, rows, 2);
 }
@@ -185,14 +188,14 @@ std::string verification_table(std::span<const TableLine> lines) {
 void compare_with_fastest(JobTable& table) {
   std::vector<Nanoseconds> steps;
   for (const TableLine& line : table.lines) {
-    if (is_timed(line.record)) steps.push_back(line.record.summary.value().median);
+    if (is_timed(line.record)) steps.push_back(line.record.timed.summary.value().median);
   }
   if (steps.size() < 2) return;
   const Nanoseconds fastest = std::ranges::min(steps);
   table.changes_header = "over fastest";
   for (TableLine& line : table.lines) {
     if (is_timed(line.record))
-      line.change = change_text(line.record.summary.value().median / fastest - 1);
+      line.change = change_text(line.record.timed.summary.value().median / fastest - 1);
   }
 }
 
@@ -201,14 +204,15 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
                      std::span<const JobRanking> rankings, const std::vector<std::string>& said) {
   const std::size_t begin = rankings.front().cases.front();
   const auto job = cases.subspan(begin, rankings.back().cases.back() + 1 - begin);
-  const auto untimed = why_untimed(job[0].flags);
-  std::string title = workload_label(job[0]) + ", " + counted(job[0].ranks, "rank");
-  if (is_skipped(job[0].ratio_fit)) return fmt::format("{}\nSkipped: {}.\n", title, job[0].reason);
+  const auto untimed = why_untimed(job[0].outcome.flags);
+  std::string title = workload_label(job[0]) + ", " + counted(job[0].job.ranks, "rank");
+  if (is_skipped(job[0].job.ratio_fit))
+    return fmt::format("{}\nSkipped: {}.\n", title, job[0].outcome.reason);
   const auto rows = std::span(verdict.rows).subspan(begin, job.size());
   JobTable table{.has_one_compressor = rankings.size() == 1};
   if (table.has_one_compressor) {
-    title += ", compressor " + job[0].compressor;
-    if (!job[0].topology.empty()) title += ", " + job[0].topology + " exchange";
+    title += ", compressor " + job[0].set.compressor;
+    if (!job[0].set.topology.empty()) title += ", " + job[0].set.topology + " exchange";
   }
   title +=
       fmt::format(" ({}){}\n", untimed.value_or("times in ms"), actual_ratio_text(job[0], rows[0]));
@@ -224,8 +228,9 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
         table.lines.push_back({cases[index], verdict.rows[index], change_cell(verdict, index)});
     }
     const auto set = cases.subspan(ranking.cases.front(), ranking.cases.size());
-    if (!table.has_one_compressor && !set[0].topology.empty())
-      notes += fmt::format("{} used the {} exchange.\n", set[0].compressor, set[0].topology);
+    if (!table.has_one_compressor && !set[0].set.topology.empty())
+      notes +=
+          fmt::format("{} used the {} exchange.\n", set[0].set.compressor, set[0].set.topology);
     notes += sweep_tables(set, rows.subspan(ranking.cases.front() - begin, set.size()));
   }
   if (with_changes) {
@@ -243,10 +248,9 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
 }  // namespace
 
 double relative_sent_bytes(const CaseRecord& record) {
-  if (!record.compression) return 0;
-  const CompressionRecord& sent = *record.compression;
-  const double dense = sent.dense_copies * static_cast<double>(sent.dense_bytes);
-  return dense > 0 ? sent.sent_bytes(static_cast<double>(sent.planned_bytes)) / dense : 0;
+  if (!record.timed.compression) return 0;
+  const CompressionRecord& sent = *record.timed.compression;
+  return sent.dense_sent_bytes > 0 ? sent.planned_sent_bytes / sent.dense_sent_bytes : 0;
 }
 
 std::string change_cell(const StrategyVerdict& verdict, std::size_t index) {
@@ -261,8 +265,8 @@ std::string optimum_line(std::span<const CaseRecord> cases, const JobRanking& ra
   std::optional<Nanoseconds> optimum;
   for (const RankedCase& row : ranking.rows) {
     const CaseRecord& record = cases[row.index];
-    if (record.strategy == "optimal") return "";
-    if (!optimum && record.within_optimal) optimum = record.optimal_ns;
+    if (record.choice.strategy == "optimal") return "";
+    if (!optimum && record.predicted.within_optimal) optimum = record.predicted.optimal_ns;
   }
   if (!optimum) return "";
   return fmt::format("Optimum: the best buckets{} are predicted at {}.\n",
@@ -277,7 +281,7 @@ std::string job_tables(std::span<const CaseRecord> cases, const StrategyVerdict&
   for (std::size_t begin = 0, end = 1; begin < rankings.size(); begin = end++) {
     // The tables of a sweep or of a verification have no column for the compressor.
     const CaseRecord& first = cases[rankings[begin].cases.front()];
-    const bool by_compressor = why_untimed(first.flags) || !first.sweep.empty();
+    const bool by_compressor = why_untimed(first.outcome.flags) || !first.choice.sweep.empty();
     while (!by_compressor && end < rankings.size() && rankings[end].job == rankings[begin].job)
       ++end;
     tables.push_back(job_text(cases, verdict, rankings.subspan(begin, end - begin), common));

@@ -24,6 +24,15 @@ std::string launch_name(const std::filesystem::path& result) {
   return excerpt(result.parent_path().filename().string());
 }
 
+// They are most of a result's size, and only those of the first launch are shown.
+void drop_timelines(Result& result) {
+  for (CaseRecord& record : result.cases) {
+    record.recorded.spans = std::vector<MeasuredSpan>();
+    record.predicted.spans = std::vector<Span>();
+    record.diagnosis = {};
+  }
+}
+
 // Returns the launches that have all cases that any of them has.
 std::vector<StoredLaunch> usable_launches(const std::filesystem::path& directory,
                                           const std::vector<std::filesystem::path>& results,
@@ -37,22 +46,24 @@ std::vector<StoredLaunch> usable_launches(const std::filesystem::path& directory
       continue;
     }
     StoredLaunch launch = read_launch(directory / result);
+    const auto is_complete = [](const StoredLaunch& other) { return other.result.complete; };
+    if (std::ranges::any_of(launches, is_complete)) drop_timelines(launch.result);
     // Bandwidths and missing fields make the comparison intransitive, so all pairs are compared.
     for (const StoredLaunch& earlier : launches) {
       check_same_benchmark(earlier, launch, check_bandwidth);
       check_is_no_copy(earlier, launch);
     }
-    most = std::max(most, launch.cases.size());
+    most = std::max(most, launch.result.cases.size());
     launches.push_back(std::move(launch));
   }
   for (const StoredLaunch& launch : launches) {
-    if (launch.complete) continue;
+    if (launch.result.complete) continue;
     notes.push_back(fmt::format(
         "{} is not finished, {}: finish it with --resume.", launch_name(launch.file),
-        launch.cases.size() < most ? "and is left out" : "so it lacks samples or cases"));
+        launch.result.cases.size() < most ? "and is left out" : "so it lacks samples or cases"));
   }
   std::erase_if(launches, [&](const StoredLaunch& launch) {
-    return launch.cases.size() < std::max<std::size_t>(most, 1);
+    return launch.result.cases.size() < std::max<std::size_t>(most, 1);
   });
   if (launches.size() >= 2) return launches;
   throw InputError(fmt::format("{} has {} to pool, expected at least two. {}", directory.string(),
@@ -62,25 +73,25 @@ std::vector<StoredLaunch> usable_launches(const std::filesystem::path& directory
 // A case is ranked only if every launch has its time.
 std::string unranked_cases_note(std::span<const StoredLaunch> launches,
                                 const StrategyVerdict& verdict) {
-  const std::span<const CaseRecord> cases = launches.front().cases;
+  const std::span<const CaseRecord> cases = launches.front().result.cases;
   std::vector<std::string> phrases;
   for (std::size_t i = 0; i < cases.size(); ++i) {
     std::vector<std::string> lacking;
     const CaseRecord* worst = nullptr;
     for (const StoredLaunch& launch : launches) {
-      if (is_timed(launch.cases[i])) continue;
+      if (is_timed(launch.result.cases[i])) continue;
       lacking.push_back(launch_name(launch.file));
-      if (worst == nullptr || launch.cases[i].status == CaseStatus::kFailed)
-        worst = &launch.cases[i];
+      if (worst == nullptr || launch.result.cases[i].outcome.status == CaseStatus::kFailed)
+        worst = &launch.result.cases[i];
     }
     if (worst == nullptr) continue;
-    const bool failed = worst->status == CaseStatus::kFailed;
+    const bool failed = worst->outcome.status == CaseStatus::kFailed;
     if (!failed && lacking.size() == launches.size()) continue;
     phrases.push_back(
         fmt::format("`{}`{} on {} {} in {} ({})", excerpt(verdict.rows[i].label),
-                    cases[i].compressor == "none" ? "" : " with " + cases[i].compressor,
+                    cases[i].set.compressor == "none" ? "" : " with " + cases[i].set.compressor,
                     job_name(cases, verdict, i), failed ? "failed" : "has no time",
-                    join_with_and(lacking, kMaxNamedCases), excerpt(worst->reason, 200)));
+                    join_with_and(lacking, kMaxNamedCases), excerpt(worst->outcome.reason, 200)));
   }
   return phrases.empty() ? "" : "Not ranked: " + join_with_and(phrases, kMaxNamedCases) + ".";
 }
@@ -89,12 +100,12 @@ std::string unranked_cases_note(std::span<const StoredLaunch> launches,
 nlohmann::json fitted_ranges(std::span<const StoredLaunch> launches, std::size_t index) {
   std::map<std::string, std::vector<double>> values;
   for (const StoredLaunch& launch : launches) {
-    const CaseRecord& record = launch.cases[index];
-    if (!record.ratio_fit || is_skipped(record.ratio_fit)) continue;
-    values["batch"].push_back(static_cast<double>(record.batch));
-    values["time_scale"].push_back(record.ratio_fit->time_scale);
-    values["link_slowed_by"].push_back(record.ratio_fit->slowed ? record.ratio_fit->slowed->factor
-                                                                : 1);
+    const CaseRecord& record = launch.result.cases[index];
+    if (!record.job.ratio_fit || is_skipped(record.job.ratio_fit)) continue;
+    values["batch"].push_back(static_cast<double>(record.job.batch));
+    values["time_scale"].push_back(record.job.ratio_fit->time_scale);
+    values["link_slowed_by"].push_back(
+        record.job.ratio_fit->slowed ? record.job.ratio_fit->slowed->factor : 1);
   }
   nlohmann::json ranges = nlohmann::json::object();
   for (const auto& [key, all] : values) {
@@ -118,9 +129,9 @@ std::string fitted_note(std::span<const StoredLaunch> launches, const StrategyVe
       const auto [least, greatest] = ranges[key].get<std::pair<double, double>>();
       if (greatest / least <= widest_factor) continue;
       widest_factor = greatest / least;
-      widest =
-          fmt::format("{}, where the {} {:.4g} to {:.4g}",
-                      job_name(launches.front().cases, verdict, index), words, least, greatest);
+      widest = fmt::format("{}, where the {} {:.4g} to {:.4g}",
+                           job_name(launches.front().result.cases, verdict, index), words, least,
+                           greatest);
     }
   }
   if (widest.empty()) return "";
@@ -134,27 +145,27 @@ nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t i
   nlohmann::json medians = nlohmann::json::array();
   std::vector<double> known;
   for (const StoredLaunch& launch : launches) {
-    const CaseRecord& record = launch.cases[index];
+    const CaseRecord& record = launch.result.cases[index];
     medians.push_back(nullptr);
     if (!is_timed(record)) continue;
-    known.push_back(record.summary.value().median);
+    known.push_back(record.timed.summary.value().median);
     medians.back() = known.back();
   }
-  const CaseRecord& first = launches.front().cases[index];
-  nlohmann::json out{{"workload", first.workload},
-                     {"batch", first.batch},
-                     {"strategy", first.strategy},
-                     {"options", launches.front().document->at("cases")[index].at("options")},
-                     {"compressor", first.compressor},
-                     {"ranks", first.ranks},
+  const CaseRecord& first = launches.front().result.cases[index];
+  nlohmann::json out{{"workload", first.job.model},
+                     {"batch", first.job.batch},
+                     {"strategy", first.choice.strategy},
+                     {"options", to_json(first.choice.options)},
+                     {"compressor", first.set.compressor},
+                     {"ranks", first.job.ranks},
                      {"medians_ns", medians},
                      {"spread", nullptr}};
   if (known.size() == launches.size())
     out["spread"] = (std::ranges::max(known) - std::ranges::min(known)) / median(known);
-  if (first.ratio_fit) out["requested_comm_ratio"] = first.ratio_fit->requested;
+  if (first.job.ratio_fit) out["requested_comm_ratio"] = first.job.ratio_fit->requested;
   if (nlohmann::json ranges = fitted_ranges(launches, index); !ranges.empty())
     out["fitted"] = std::move(ranges);
-  if (!first.sweep.empty()) out["sweep"] = first.sweep;
+  if (!first.choice.sweep.empty()) out["sweep"] = first.choice.sweep;
   return out;
 }
 
@@ -170,10 +181,10 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   for (const StoredLaunch& launch : launches) {
     names.push_back(
         (launch.file.parent_path().filename() / launch.file.filename()).generic_string());
-    run_ids.push_back(launch.document->value("run_id", ""));
+    run_ids.push_back(launch.result.run_id);
   }
   std::vector<std::span<const CaseRecord>> cases;
-  for (const StoredLaunch& launch : launches) cases.emplace_back(launch.cases);
+  for (const StoredLaunch& launch : launches) cases.emplace_back(launch.result.cases);
   const StrategyVerdict verdict = decide_verdict(StepEvidence(cases));
   nlohmann::json spreads = nlohmann::json::array();
   for (std::size_t i = 0; i < cases.front().size(); ++i)
@@ -181,9 +192,8 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   notes.insert(notes.end(),
                {unranked_cases_note(launches, verdict), fitted_note(launches, verdict)});
   std::erase(notes, "");
-  PooledLaunches pooled{
-      .document = {}, .first_result = launches.front().file, .verdict = verdict, .notes = notes};
-  for (StoredLaunch& launch : launches) pooled.cases.push_back(std::move(launch.cases));
+  PooledLaunches pooled{.document = {}, .verdict = verdict, .notes = notes};
+  for (StoredLaunch& launch : launches) pooled.results.push_back(std::move(launch.result));
   *pooled.document = {{"schema", kLaunchesSchema},
                       {"launches", launches.size()},
                       {"results", std::move(names)},

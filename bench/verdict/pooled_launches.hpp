@@ -14,8 +14,8 @@ inline constexpr const char* kLaunchesSchema = "mergewise/launches/1";
 
 struct PooledLaunches {
   JsonMember document;  ///< the content of launches.json
-  std::filesystem::path first_result{};
-  std::vector<std::vector<CaseRecord>> cases{};  ///< of each launch
+  /// Of each launch, without verdicts of their own. Only the first is sure to have its timelines.
+  std::vector<Result> results{};
   StrategyVerdict verdict{};
   std::vector<std::string> notes{};  ///< sentences on unfinished launches, failed cases and fits
 };

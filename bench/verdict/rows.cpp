@@ -46,9 +46,9 @@ std::string option_text(const std::string& name, const OptionValue& value) {
 }
 
 // DDP's three options for its caps become PyTorch's one argument, or none for its default.
-Options as_in_pytorch(const CaseRecord& record) {
-  Options options = record.options;
-  if (record.strategy != "ddp" || !options.contains("cap_bytes") ||
+Options as_in_pytorch(const CaseChoice& choice) {
+  Options options = choice.options;
+  if (choice.strategy != "ddp" || !options.contains("cap_bytes") ||
       !options.contains("first_cap_bytes"))
     return options;
   const OptionValue cap = options.values().at("cap_bytes");
@@ -82,23 +82,23 @@ Options differing_options(Options own, const std::vector<const Options*>& all) {
 }
 
 // Built-in strategies always record their options, and a command has none.
-bool takes_built_in_name(const CaseRecord& record) {
-  return extends_robust(as_id(record.strategy)) && record.options.values().empty();
+bool takes_built_in_name(const CaseChoice& choice) {
+  return extends_robust(as_id(choice.strategy)) && choice.options.values().empty();
 }
 
 // The authors' code has a fixed minimum size in MG-WFBP, and two buckets in MergeComp.
-bool extends_published_rule(const CaseRecord& record) {
-  if (record.strategy == "mg_wfbp") return record.options.is_word("min_elements", kTuned);
-  return record.strategy == "mergecomp" && record.options.contains("max_groups") &&
-         record.options.values().at("max_groups") > OptionValue(std::int64_t{2});
+bool extends_published_rule(const CaseChoice& choice) {
+  if (choice.strategy == "mg_wfbp") return choice.options.is_word("min_elements", kTuned);
+  return choice.strategy == "mergecomp" && choice.options.contains("max_groups") &&
+         choice.options.values().at("max_groups") > OptionValue(std::int64_t{2});
 }
 
 // `shown` are the case's options as a label would have them.
-Options options_beyond_label(const CaseRecord& record, const CaseRow& row, Options shown) {
-  const bool is_built_in = std::ranges::count(strategy_ids(), record.strategy) > 0;
+Options options_beyond_label(const CaseChoice& choice, const CaseRow& row, Options shown) {
+  const bool is_built_in = std::ranges::count(strategy_ids(), choice.strategy) > 0;
   if (!is_built_in || row.replaces_built_in) return {};
-  const Options defaults = resolve(make_strategy(record.strategy)->options(), {});
-  const Options named = record.named_options.value_or(record.options);
+  const Options defaults = resolve(make_strategy(choice.strategy)->options(), {});
+  const Options named = choice.named_options.value_or(choice.options);
   for (const auto& [name, value] : std::map(shown.values())) {
     const bool is_default = defaults.contains(name) && defaults.values().at(name) == value;
     // A label shows every type of the weights but fp32.
@@ -109,9 +109,9 @@ Options options_beyond_label(const CaseRecord& record, const CaseRow& row, Optio
 }
 
 // The cases are those of one job and compressor.
-void add_labels(std::span<const CaseRecord> set, std::span<CaseRow> rows) {
+void add_labels(std::span<const CaseChoice> set, std::span<CaseRow> rows) {
   std::vector<Options> shown;
-  for (const CaseRecord& record : set) shown.push_back(as_in_pytorch(record));
+  for (const CaseChoice& choice : set) shown.push_back(as_in_pytorch(choice));
   for (std::size_t i = 0; i < set.size(); ++i) {
     CaseRow& row = rows[i];
     row.replaces_built_in = takes_built_in_name(set[i]);
@@ -146,7 +146,7 @@ void add_labels(std::span<const CaseRecord> set, std::span<CaseRow> rows) {
 // A compressor has a column of its own in every table, so its options stay out of the label.
 void add_swept_compressors(std::span<const CaseRecord> cases, std::span<CaseRow> rows) {
   std::map<std::string, ChoiceConfig> by_label;
-  for (const CaseRecord& record : cases) by_label.try_emplace(record.compressor);
+  for (const CaseRecord& record : cases) by_label.try_emplace(record.set.compressor);
   std::map<std::string, std::vector<const Options*>> by_id;
   for (auto& [label, compressor] : by_label) {
     std::string text = label;
@@ -160,7 +160,7 @@ void add_swept_compressors(std::span<const CaseRecord> cases, std::span<CaseRow>
     by_id[compressor.id].push_back(&compressor.options);
   }
   for (std::size_t i = 0; i < cases.size(); ++i) {
-    const ChoiceConfig& own = by_label.at(cases[i].compressor);
+    const ChoiceConfig& own = by_label.at(cases[i].set.compressor);
     const Options swept = differing_options(own.options, by_id[own.id]);
     for (const auto& [name, value] : swept.values()) rows[i].swept.set(name, value);
     if (!own.options.contains("density")) continue;
@@ -171,12 +171,12 @@ void add_swept_compressors(std::span<const CaseRecord> cases, std::span<CaseRow>
 
 std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis) {
   if (basis == VerdictBasis::kPredicted) {
-    const Timeline& step = record.predicted;
-    if (step.comm_busy_ns <= 0) return std::nullopt;
-    return std::max(0.0, 1 - step.exposed_ns / step.comm_busy_ns);
+    const PredictedParts& step = record.predicted.parts;
+    if (step.busy_ns <= 0) return std::nullopt;
+    return std::max(0.0, 1 - step.exposed_ns / step.busy_ns);
   }
-  const auto& parts = record.breakdown;
-  if (!is_timed(record) || sends_nothing(record.flags) || !parts || !(parts->busy_ns > 0))
+  const auto& parts = record.recorded.breakdown;
+  if (!is_timed(record) || sends_nothing(record.outcome.flags) || !parts || !(parts->busy_ns > 0))
     return std::nullopt;
   return parts->hidden_ns / parts->busy_ns;
 }
@@ -184,18 +184,22 @@ std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis)
 std::optional<double> slowdown_share(const CaseRecord& record, VerdictBasis basis) {
   if (!(record.compute_alone_ns > 0)) return std::nullopt;
   if (basis == VerdictBasis::kPredicted) {
-    if (record.predicted.comm_busy_ns <= 0) return std::nullopt;
-    return record.predicted.slowdown_ns / record.compute_alone_ns.value();
+    if (record.predicted.parts.busy_ns <= 0) return std::nullopt;
+    return record.predicted.parts.slowdown_ns / record.compute_alone_ns.value();
   }
-  if (!is_timed(record) || sends_nothing(record.flags) || !record.tax_ns) return std::nullopt;
-  return *record.tax_ns / record.compute_alone_ns.value();
+  if (!is_timed(record) || sends_nothing(record.outcome.flags) ||
+      !record.recorded.compute_slowdown_ns)
+    return std::nullopt;
+  return *record.recorded.compute_slowdown_ns / record.compute_alone_ns.value();
 }
+
+std::optional<double> comm_ratio_of(const CaseRecord& record) { return record.set.comm_ratio; }
 
 // A real link, the memory or the steps between batches can keep a job from its ratio.
 std::optional<double> missed_ratio(const StepEvidence& evidence, std::size_t index) {
   constexpr double kTolerance = 0.1;
-  const auto requested = requested_ratio(evidence.cases()[index].ratio_fit);
-  const auto reached = evidence.mean_of({index}, std::mem_fn(&CaseRecord::comm_ratio));
+  const auto requested = requested_ratio(evidence.cases()[index].job.ratio_fit);
+  const auto reached = evidence.mean_of({index}, comm_ratio_of);
   if (!requested || !reached || std::abs(*reached / *requested - 1) <= kTolerance)
     return std::nullopt;
   return reached;
@@ -209,17 +213,19 @@ int severity(CaseStatus status) {
 }
 
 void add_launch(CaseRow& row, const CaseRecord& record) {
-  if (severity(record.status) > severity(row.status)) {
-    row.status = record.status;
-    row.reason = record.reason;
+  if (severity(record.outcome.status) > severity(row.status)) {
+    row.status = record.outcome.status;
+    row.reason = record.outcome.reason;
   }
-  for (const std::string& flag : record.flags) add_if_new(row.flags, flag);
-  for (const std::string& cause : distrust_causes(record)) add_if_new(row.distrust, cause);
-  for (const auto& [name, value] : record.tuned.values()) add_if_new(row.tuned[name], value);
-  if (!record.plan.groups.empty()) add_if_new(row.buckets, bucket_count(record.plan));
+  row.flags.add(record.outcome.flags);
+  row.distrust.add(distrust_causes(record));
+  for (const auto& [name, value] : record.planned.tuned.values())
+    add_if_new(row.tuned[name], value);
+  if (!record.planned.plan.groups.empty())
+    add_if_new(row.buckets, bucket_count(record.planned.plan));
   // A large simulation drops its plans, but has their predictions.
-  if (!record.plan.groups.empty() || record.predicted_ns)
-    row.needs = std::max(row.needs.value_or(PlanNeeds::kDdp), record.needs);
+  if (!record.planned.plan.groups.empty() || record.predicted.step_ns)
+    row.needs = std::max(row.needs.value_or(PlanNeeds::kDdp), record.planned.needs);
 }
 
 // A launch without the factor counts as 1, unless none has it.
@@ -238,7 +244,7 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
     const CaseRecord& record = evidence.cases(launch)[index];
     add_launch(row, record);
-    const auto& fit = record.ratio_fit;
+    const auto& fit = record.job.ratio_fit;
     if (fit && fit->slowed) slowed.push_back(fit->slowed->factor);
     if (fit && !fit->by_batch) scaled.push_back(fit->time_scale);
   }
@@ -249,8 +255,8 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   row.compute_slowdown = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return slowdown_share(record, evidence.basis()); });
   row.compute_alone_ns = evidence.mean_of({index}, std::mem_fn(&CaseRecord::compute_alone_ns));
-  row.comm_ratio = evidence.mean_of({index}, std::mem_fn(&CaseRecord::comm_ratio));
-  if (stalling_of(evidence, index)) add_if_new(row.flags, std::string(kStalledStepsFlag));
+  row.comm_ratio = evidence.mean_of({index}, comm_ratio_of);
+  if (stalling_of(evidence, index)) row.flags.add(Flag::kStalledSteps);
   row.half_weights = gathers_16_bit_weights(evidence.cases()[index]);
   row.missed_ratio = missed_ratio(evidence, index);
   return row;
@@ -263,11 +269,20 @@ std::vector<CaseRow> rows_of(const StepEvidence& evidence) {
   std::vector<CaseRow> rows;
   for (std::size_t i = 0; i < cases.size(); ++i) rows.push_back(unlabeled_row(evidence, i));
   for (const JobRanking& set : empty_rankings(evidence)) {
-    add_labels(cases.subspan(set.cases.front(), set.cases.size()),
-               std::span(rows).subspan(set.cases.front(), set.cases.size()));
+    std::vector<CaseChoice> choices;
+    for (const std::size_t i : set.cases) choices.push_back(cases[i].choice);
+    add_labels(choices, std::span(rows).subspan(set.cases.front(), set.cases.size()));
   }
   add_swept_compressors(cases, rows);
   return rows;
+}
+
+std::vector<std::string> labels_of(std::span<const CaseChoice> set) {
+  std::vector<CaseRow> rows(set.size());
+  add_labels(set, rows);
+  std::vector<std::string> labels;
+  for (CaseRow& row : rows) labels.push_back(std::move(row.label));
+  return labels;
 }
 
 }  // namespace mergewise

@@ -27,15 +27,15 @@ std::string doubts_on_plans(std::span<const CaseRecord> cases, std::span<const C
   std::string whose;
   for (std::size_t i = 0; i < cases.size(); ++i) {
     const CaseRecord& record = cases[i];
-    if (std::ranges::count(record.flags, "plan_sensitive") == 0 || !record.other_plan ||
-        !record.predicted_ns)
+    if (!record.outcome.flags.has(Flag::kPlanSensitive) || !record.planned.other_plan ||
+        !record.predicted.step_ns)
       continue;
     ++count;
-    const double change = record.other_plan->predicted_ns / *record.predicted_ns - 1;
+    const double change = record.planned.other_plan->predicted_ns / *record.predicted.step_ns - 1;
     if (std::abs(change) < std::abs(largest)) continue;
     largest = change;
-    whose = rows[i].label + " on " + record.workload +
-            (record.compressor == "none" ? "" : " with " + record.compressor);
+    whose = rows[i].label + " on " + record.job.model +
+            (record.set.compressor == "none" ? "" : " with " + record.set.compressor);
   }
   if (count == 0) return "";
   return fmt::format(
@@ -72,11 +72,11 @@ std::pair<std::string, std::string> pooled_cells(const StrategyVerdict& verdict,
 
 // Returns the flags that all ranked cases have.
 std::vector<std::string> common_flags(const StrategyVerdict& verdict) {
-  std::vector<std::string> common = verdict.rows[verdict.headlines[0].leaders[0]].flags;
+  std::vector<std::string> common = verdict.rows[verdict.headlines[0].leaders[0]].flags.names();
   for (const JobRanking& ranking : verdict.rankings) {
     for (const RankedCase& row : ranking.rows) {
       std::erase_if(common, [&](const std::string& flag) {
-        return std::ranges::count(verdict.rows[row.index].flags, flag) == 0;
+        return std::ranges::count(verdict.rows[row.index].flags.names(), flag) == 0;
       });
     }
   }
@@ -93,7 +93,7 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
     for (const std::size_t index : cases_in_table_order(ranking)) {
       if (is_swept(cases[index]) || ranking.job != measured.job) continue;
       const CaseRow& row = verdict.rows[index];
-      std::vector<std::string> remarks = row.flags;
+      std::vector<std::string> remarks = row.flags.names();
       for (const std::string& flag : common) std::erase(remarks, flag);
       std::ranges::move(plan_remarks(cases[index], row), std::back_inserter(remarks));
       if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));

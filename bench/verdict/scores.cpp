@@ -94,8 +94,9 @@ std::optional<double> mean_share(std::span<const CaseRow> rows, const CaseList& 
 
 // A timeline counts compression and decompression as packing.
 std::optional<Nanoseconds> compression_time(const CaseRecord& record) {
-  if (record.compressor == "none" || !record.breakdown) return record.compression_ns;
-  for (const auto& [label, time] : record.breakdown->labels_ns) {
+  if (record.set.compressor == "none" || !record.recorded.breakdown)
+    return record.predicted.compression_ns;
+  for (const auto& [label, time] : record.recorded.breakdown->labels_ns) {
     if (label == "pack") return time;
   }
   return std::nullopt;
@@ -105,7 +106,8 @@ std::optional<std::pair<Nanoseconds, Nanoseconds>> latencies(const StepEvidence&
                                                              const CaseList& cases) {
   std::vector<Nanoseconds> all;
   for (const std::size_t i : cases) {
-    const auto own = evidence.mean_of({i}, std::mem_fn(&CaseRecord::collective_latency_ns));
+    const auto own = evidence.mean_of(
+        {i}, [](const CaseRecord& record) { return record.set.collective_latency_ns; });
     if (!own) return std::nullopt;
     all.push_back(*own);
   }
@@ -150,11 +152,11 @@ std::vector<Scores> score_strategies(const StepEvidence& evidence, const Strateg
   for (std::size_t k = 0; k < rankings.size(); ++k) {
     const CaseRecord& first = evidence.cases()[rankings[k].cases[0]];
     // All strategies tie on one rank, which sends nothing.
-    const bool alone =
-        evidence.basis() == VerdictBasis::kPredicted && first.ranks == 1 && !first.comm_ratio;
+    const bool alone = evidence.basis() == VerdictBasis::kPredicted && first.job.ranks == 1 &&
+                       !first.set.comm_ratio;
     if (rankings[k].compressor != compressor || alone) continue;
     all.push_back(k);
-    if (const auto ratio = requested_ratio(first.ratio_fit)) by_ratio[*ratio].push_back(k);
+    if (const auto ratio = requested_ratio(first.job.ratio_fit)) by_ratio[*ratio].push_back(k);
   }
   std::vector<Scores> found;
   const auto is_measured = [&](std::size_t k) { return !is_of_skipped_job(evidence, rankings[k]); };

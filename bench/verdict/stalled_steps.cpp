@@ -14,10 +14,10 @@ constexpr double kStalledStep = 1.5;
 constexpr double kNotableMeanStep = 1.1;
 
 std::optional<double> mean_against_median(const CaseRecord& record) {
-  const std::vector<Nanoseconds>& steps = record.samples_ns;
+  const std::vector<Nanoseconds>& steps = record.timed.samples_ns;
   if (!is_timed(record) || steps.empty()) return std::nullopt;
   const Nanoseconds total = std::accumulate(steps.begin(), steps.end(), 0.0);
-  return total / static_cast<double>(steps.size()) / record.summary.value().median;
+  return total / static_cast<double>(steps.size()) / record.timed.summary.value().median;
 }
 
 }  // namespace
@@ -28,8 +28,8 @@ std::optional<double> stalling_of(const StepEvidence& evidence, std::size_t inde
   std::ptrdiff_t stalls = 0;
   for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
     const CaseRecord& record = evidence.cases(launch)[index];
-    const Nanoseconds limit = kStalledStep * record.summary.value().median;
-    stalls += std::ranges::count_if(record.samples_ns,
+    const Nanoseconds limit = kStalledStep * record.timed.summary.value().median;
+    stalls += std::ranges::count_if(record.timed.samples_ns,
                                     [limit](Nanoseconds step) { return step > limit; });
   }
   // Any machine has a single stall now and then.

@@ -37,25 +37,25 @@ Interval as_changes(const Interval& ratios) {
   return {ratios.low - 1, ratios.high - 1, ratios.confidence};
 }
 
-std::optional<GainParts> predicted_gain_parts(const Timeline& after, const Timeline& before) {
-  if (after.iteration_ns <= 0 || before.iteration_ns <= 0) return std::nullopt;
-  const Nanoseconds communication = before.comm_busy_ns - after.comm_busy_ns;
-  const Nanoseconds exposed = before.exposed_ns - after.exposed_ns;
+std::optional<GainParts> predicted_gain_parts(const Prediction& after, const Prediction& before) {
+  if (!(after.step_ns > 0 && before.step_ns > 0)) return std::nullopt;
+  const Nanoseconds communication = before.parts.busy_ns - after.parts.busy_ns;
+  const Nanoseconds exposed = before.parts.exposed_ns - after.parts.exposed_ns;
   return GainParts{communication, exposed - communication,
-                   before.iteration_ns - after.iteration_ns - exposed};
+                   before.step_ns.value() - after.step_ns.value() - exposed};
 }
 
 std::optional<GainParts> measured_gain_parts(const CaseRecord& of, const CaseRecord& over) {
-  const auto& before = over.breakdown;
-  const auto& after = of.breakdown;
+  const auto& before = over.recorded.breakdown;
+  const auto& after = of.recorded.breakdown;
   if (!before || !after) return std::nullopt;
-  const Nanoseconds saved = over.summary.value().median - of.summary.value().median;
+  const Nanoseconds saved = over.timed.summary.value().median - of.timed.summary.value().median;
   const Nanoseconds communication = before->busy_ns - after->busy_ns;
   // The gain in the recorded timelines differs from the gain of the medians. The difference is
   // attributed to the noisiest part. That is the compute, unless it is simulated and there is no
   // compression.
   const Nanoseconds noise = saved - (before->iteration_ns - after->iteration_ns);
-  const bool steady_compute = !of.tax_ns && of.compressor == "none";
+  const bool steady_compute = !of.recorded.compute_slowdown_ns && of.set.compressor == "none";
   const Nanoseconds overlap = after->hidden_ns - before->hidden_ns + (steady_compute ? noise : 0);
   return GainParts{communication, overlap, saved - communication - overlap, std::abs(noise)};
 }
@@ -75,15 +75,15 @@ StepEvidence::StepEvidence(std::vector<std::span<const CaseRecord>> launches)
     : launches_(std::move(launches)), basis_(VerdictBasis::kLaunches) {}
 
 Nanoseconds StepEvidence::step_of(const CaseRecord& record) const {
-  return basis_ == VerdictBasis::kPredicted ? record.predicted_ns.value()
-                                            : record.summary.value().median;
+  return basis_ == VerdictBasis::kPredicted ? record.predicted.step_ns.value()
+                                            : record.timed.summary.value().median;
 }
 
 bool StepEvidence::has_step(std::size_t i) const {
   return std::ranges::all_of(launches_, [&](std::span<const CaseRecord> launch) {
     const CaseRecord& record = launch[i];
-    if (basis_ == VerdictBasis::kPredicted) return record.predicted_ns && is_ranked(record);
-    return is_timed(record) && !sends_nothing(record.flags) && !is_swept(record);
+    if (basis_ == VerdictBasis::kPredicted) return record.predicted.step_ns && is_ranked(record);
+    return is_timed(record) && !sends_nothing(record.outcome.flags) && !is_swept(record);
   });
 }
 
@@ -97,7 +97,7 @@ Nanoseconds StepEvidence::step(std::size_t i) const {
 std::optional<Interval> StepEvidence::step_interval(std::size_t i) const {
   if (basis_ == VerdictBasis::kPredicted) return std::nullopt;
   if (basis_ == VerdictBasis::kMeasured) {
-    const Summary& summary = cases()[i].summary.value();
+    const Summary& summary = cases()[i].timed.summary.value();
     return summary.count < kMinSamplesForInterval ? std::nullopt : std::optional(summary.interval);
   }
   std::vector<double> logs;
@@ -108,7 +108,8 @@ std::optional<Interval> StepEvidence::step_interval(std::size_t i) const {
 bool StepEvidence::same_plan(std::size_t i, std::size_t j) const {
   if (i == j) return true;
   // A large simulation drops its plans, and equal buckets can be sharded or chunked differently.
-  if (basis_ == VerdictBasis::kPredicted && (cases()[i].plan.groups.empty() || step(i) != step(j)))
+  if (basis_ == VerdictBasis::kPredicted &&
+      (cases()[i].planned.plan.groups.empty() || step(i) != step(j)))
     return false;
   return std::ranges::all_of(launches_, [&](std::span<const CaseRecord> launch) {
     return ran_same_plan(launch[i], launch[j]);
@@ -119,10 +120,11 @@ std::optional<Nanoseconds> StepEvidence::bound(std::size_t i) const {
   std::vector<double> logs;
   for (const auto launch : launches_) {
     const CaseRecord& record = launch[i];
-    if (!record.bound_ns || (record.ranks == 1 && !record.link)) return std::nullopt;
-    logs.push_back(log_step(*record.bound_ns));
+    if (!record.predicted.bound_ns || (record.job.ranks == 1 && !record.timed.link))
+      return std::nullopt;
+    logs.push_back(log_step(*record.predicted.bound_ns));
   }
-  return launches() == 1 ? cases()[i].bound_ns : std::exp(mean(logs));
+  return launches() == 1 ? cases()[i].predicted.bound_ns : std::exp(mean(logs));
 }
 
 // A measurement has costs that the bound leaves out, so the bound is compared with a prediction.
@@ -131,7 +133,7 @@ std::optional<double> StepEvidence::bound_change(std::size_t baseline) const {
   if (!least) return std::nullopt;
   std::vector<double> logs;
   for (const auto launch : launches_) {
-    const std::optional<Nanoseconds>& predicted = launch[baseline].predicted_ns;
+    const std::optional<Nanoseconds>& predicted = launch[baseline].predicted.step_ns;
     if (!predicted) return std::nullopt;
     logs.push_back(log_step(*predicted));
   }
@@ -149,8 +151,8 @@ std::size_t StepEvidence::named(const CaseList& of_plan) const {
   if (basis_ == VerdictBasis::kMeasured) return named_case(cases(), of_plan);
   std::size_t found = typical(of_plan);
   for (const std::size_t i : of_plan) {
-    if (is_default_ddp(cases()[i])) return i;
-    if (cases()[i].strategy == kRobustStrategy) found = i;
+    if (is_default_ddp(cases()[i].choice)) return i;
+    if (cases()[i].choice.strategy == kRobustStrategy) found = i;
   }
   return found;
 }

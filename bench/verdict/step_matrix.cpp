@@ -21,7 +21,7 @@ ColumnsOfRankings add_columns(StepMatrix& matrix, std::span<const CaseRecord> ca
   std::map<std::pair<std::string, int>, std::size_t> known;
   ColumnsOfRankings columns;
   for (const JobRanking& ranking : verdict.rankings) {
-    if (is_skipped(cases[ranking.cases.front()].ratio_fit)) {
+    if (is_skipped(cases[ranking.cases.front()].job.ratio_fit)) {
       columns.emplace_back();
       continue;
     }
@@ -90,12 +90,12 @@ void add_references(StepMatrix& matrix, const StrategyVerdict& verdict,
 bool has_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   std::set<std::string> models;
   for (std::size_t i = 0; i < cases.size(); ++i) {
-    if (verdict.rows[i].hidden) models.insert(cases[i].workload);
+    if (verdict.rows[i].hidden) models.insert(cases[i].job.model);
   }
   if (models.size() < 2) return false;
   if (verdict.basis != VerdictBasis::kPredicted) return true;
-  const bool predicts_a_run =
-      std::ranges::count(cases, kLinkOfARun, &CaseRecord::cluster) == std::ssize(cases);
+  const bool predicts_a_run = std::ranges::all_of(
+      cases, [](const CaseRecord& record) { return record.job.cluster == kLinkOfARun; });
   return predicts_a_run && step_matrix(cases, verdict).columns.size() == models.size();
 }
 

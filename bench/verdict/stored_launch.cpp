@@ -5,7 +5,6 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/facts.hpp"
-#include "bench/result/result_reader.hpp"
 #include "bench/result/run_differences.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/strategies/given_plan.hpp"
@@ -56,109 +55,98 @@ std::optional<RunDifference> difference_of_setups(json before, json now) {
   return difference_of_facts(before, now, kMayDifferInLaunches);
 }
 
-// Each launch may fit its own batch to a ratio, so the ratio names such a job.
+bool is_same_case(const CaseRecord& a, const CaseRecord& b) {
+  return set_key_of(a) == set_key_of(b) && a.job.grad_dtype == b.job.grad_dtype &&
+         a.choice.strategy == b.choice.strategy && a.choice.sweep == b.choice.sweep;
+}
+
 std::string launch_case_name(const CaseRecord& record) {
-  return fmt::format("{} with {} on {}{}, {}, {}{}", record.strategy, record.compressor,
-                     record.workload,
-                     record.ratio_fit ? requested_ratio_text(record.ratio_fit)
-                                      : fmt::format(", batch {}", record.batch),
-                     name_of(record.grad_dtype), counted(record.ranks, "rank"),
-                     record.sweep.empty() ? "" : ", " + record.sweep);
+  const JobKey job = key_of(record.job);
+  const std::string& sweep = record.choice.sweep;
+  return fmt::format("{} with {} on {}{}{}, {}, {}{}", record.choice.strategy,
+                     record.set.compressor, job.model,
+                     job.batch > 0 ? fmt::format(", batch {}", job.batch) : "",
+                     requested_ratio_text(record.job.ratio_fit), name_of(record.job.grad_dtype),
+                     counted(job.ranks, "rank"), sweep.empty() ? "" : ", " + sweep);
 }
 
 // This also holds for repetitions and older results, which have no fingerprints to compare.
-std::optional<RunDifference> difference_of_workloads(const json& first, const json& second,
-                                                     const CaseRecord& record,
-                                                     bool has_given_times) {
-  for (const auto& [key, field] : {std::pair("tensors", "the number of tensors"),
-                                   {"bytes", "the size in bytes"},
-                                   {"forward_ns", "the forward pass in ns"},
-                                   {"backward_ns", "the backward pass in ns"}}) {
-    const json before = first.at("workload").value(key, json());
-    const json now = second.at("workload").value(key, json());
-    const bool is_time = std::string_view(key).ends_with("_ns");
-    if (!before.is_number() || !now.is_number() ||
-        (is_time && (record.ratio_fit || !has_given_times)))
-      continue;
-    if (std::abs(before.get<double>() - now.get<double>()) >
-        (is_time ? 1e-6 * before.get<double>() : 0))
-      return RunDifference{fmt::format("{} of '{}'", field, excerpt(record.workload)), before, now};
-  }
+std::optional<RunDifference> difference_of_models(const ModelTotals& before, const ModelTotals& now,
+                                                  const JobRecord& job, bool has_given_times) {
+  const auto of_model = [&](const char* field) {
+    return fmt::format("{} of '{}'", field, excerpt(job.model));
+  };
+  const auto differ = [](Nanoseconds a, Nanoseconds b) { return std::abs(a - b) > 1e-6 * a; };
+  if (before.tensors != now.tensors)
+    return RunDifference{of_model("the number of tensors"), before.tensors, now.tensors};
+  if (before.bytes != now.bytes)
+    return RunDifference{of_model("the size in bytes"), before.bytes, now.bytes};
+  if (job.ratio_fit || !has_given_times) return std::nullopt;
+  if (differ(before.forward_ns, now.forward_ns))
+    return RunDifference{of_model("the forward pass in ns"), before.forward_ns, now.forward_ns};
+  if (differ(before.backward_ns, now.backward_ns))
+    return RunDifference{of_model("the backward pass in ns"), before.backward_ns, now.backward_ns};
   return std::nullopt;
 }
 
-std::optional<RunDifference> difference_of_cases(const StoredLaunch& first,
-                                                 const StoredLaunch& launch) {
-  const bool has_given_times =
-      first.document->value("/config/compute/mode"_json_pointer, json()) == "timed";
+std::optional<RunDifference> difference_of_cases(const Result& first, const Result& launch) {
   for (std::size_t i = 0; i < std::min(first.cases.size(), launch.cases.size()); ++i) {
     const CaseRecord& a = first.cases[i];
     const CaseRecord& b = launch.cases[i];
-    if (launch_case_name(a) != launch_case_name(b))
+    if (!is_same_case(a, b))
       return RunDifference{fmt::format("case {}", i + 1), launch_case_name(a), launch_case_name(b)};
     if (!is_timed(a) || !is_timed(b)) continue;
-    if (a.options != b.options)
-      return RunDifference{"the set of options of " + a.strategy, to_json(a.options),
-                           to_json(b.options)};
-    if (a.strategy == kGivenPlan &&
-        (a.plan.groups != b.plan.groups || *a.stored_sends != *b.stored_sends))
-      return RunDifference{fmt::format("the plan of case {}", i + 1), to_json(a.plan),
-                           to_json(b.plan)};
-    if (auto found = difference_of_workloads(first.document->at("cases")[i],
-                                             launch.document->at("cases")[i], a, has_given_times))
+    if (a.choice.options != b.choice.options)
+      return RunDifference{"the set of options of " + a.choice.strategy, to_json(a.choice.options),
+                           to_json(b.choice.options)};
+    if (a.choice.strategy == kGivenPlan && a.planned.plan.groups != b.planned.plan.groups)
+      return RunDifference{fmt::format("the plan of case {}", i + 1), to_json(a.planned.plan),
+                           to_json(b.planned.plan)};
+    const auto before = model_totals(first, a);
+    const auto now = model_totals(launch, b);
+    if (!before || !now) continue;
+    if (auto found = difference_of_models(*before, *now, a.job, !has_real_compute(first)))
       return found;
   }
-  const StoredLaunch& shorter = first.cases.size() < launch.cases.size() ? first : launch;
+  const Result& shorter = first.cases.size() < launch.cases.size() ? first : launch;
   if (first.cases.size() == launch.cases.size() || !shorter.complete) return std::nullopt;
   return RunDifference{"the number of cases", first.cases.size(), launch.cases.size()};
 }
 
-std::optional<RunDifference> difference_of_launches(const StoredLaunch& first,
-                                                    const StoredLaunch& launch,
+std::optional<RunDifference> difference_of_launches(const Result& first, const Result& launch,
                                                     bool with_bandwidth) {
-  if (auto found = difference_of_setups(*first.facts, *launch.facts)) return found;
+  const json facts = facts_of_result(first);
+  if (auto found = difference_of_setups(facts, facts_of_result(launch))) return found;
   if (auto found = difference_of_cases(first, launch)) return found;
-  const bool between_hosts = first.facts->value("ranks_per_host", json()).size() > 1;
-  return with_bandwidth ? difference_of_bandwidths(*first.document, *launch.document, between_hosts)
-                        : std::nullopt;
+  const bool between_hosts = facts.value("ranks_per_host", json()).size() > 1;
+  return with_bandwidth ? difference_of_bandwidths(first, launch, between_hosts) : std::nullopt;
 }
 
-InputError damaged_launch(const std::filesystem::path& file, const std::exception& error) {
-  return InputError(fmt::format("{} is not a whole result ({}): run that launch again",
-                                file.string(), excerpt(error.what(), 200)));
+InputError damaged_launch(const std::filesystem::path& file, std::string_view why) {
+  return InputError(
+      fmt::format("{} is not a whole result ({}): run that launch again", file.string(), why));
 }
 
 }  // namespace
 
 StoredLaunch read_launch(const std::filesystem::path& file) {
-  StoredLaunch launch{file};
   try {
-    json& document = *launch.document = read_result_document(file);
-    if (document.at("simulated")) throw InputError("it is a simulation");
-    *launch.facts = facts_of(document);
-    launch.complete = document.value("complete", true);
-    for (json& stored : document.at("cases")) {
-      launch.cases.push_back(case_with_timeline(stored, false));
-      launch.cases.back().spans = {};
-      stored = {{"workload", stored.at("workload")}, {"options", stored.at("options")}};
-    }
-    for (json& profile : document["profiles"]) profile.erase("tensors");
-    if (launch.cases.empty() && launch.complete) throw InputError("it has no case");
-  } catch (const json::exception& error) {
-    throw damaged_launch(file, error);
-  } catch (const InputError& error) {
-    throw damaged_launch(file, error);
+    Result result = read_result(file);
+    if (result.simulated) throw damaged_launch(file, "it is a simulation");
+    if (result.cases.empty() && result.complete) throw damaged_launch(file, "it has no case");
+    return {.file = file, .result = std::move(result)};
+  } catch (const DamagedResult& error) {
+    throw damaged_launch(file, error.why());
   }
-  return launch;
 }
 
 void check_same_benchmark(const StoredLaunch& first, const StoredLaunch& launch,
                           bool with_bandwidth) {
   std::optional<RunDifference> found;
   try {
-    found = difference_of_launches(first, launch, with_bandwidth);
+    found = difference_of_launches(first.result, launch.result, with_bandwidth);
   } catch (const json::exception& error) {
-    throw damaged_launch(launch.file, error);
+    throw damaged_launch(launch.file, excerpt(error.what(), 200));
   }
   if (!found) return;
   throw InputError(fmt::format(
@@ -167,9 +155,11 @@ void check_same_benchmark(const StoredLaunch& first, const StoredLaunch& launch,
 }
 
 void check_is_no_copy(const StoredLaunch& earlier, const StoredLaunch& launch) {
-  if (std::ranges::none_of(launch.cases, is_timed) ||
-      !std::ranges::equal(earlier.cases, launch.cases, {}, &CaseRecord::samples_ns,
-                          &CaseRecord::samples_ns))
+  const auto has_same_samples = [](const CaseRecord& a, const CaseRecord& b) {
+    return a.timed.samples_ns == b.timed.samples_ns;
+  };
+  if (std::ranges::none_of(launch.result.cases, is_timed) ||
+      !std::ranges::equal(earlier.result.cases, launch.result.cases, has_same_samples))
     return;
   throw InputError(fmt::format("{} has the samples of {}, expected another launch: remove it",
                                launch.file.string(), earlier.file.string()));

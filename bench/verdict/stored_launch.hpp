@@ -5,16 +5,12 @@
 #include "bench/result/result.hpp"
 
 #include <filesystem>
-#include <vector>
 
 namespace mergewise {
 
 struct StoredLaunch {
   std::filesystem::path file;
-  JsonMember document{};  ///< Of its cases and profiles, it keeps only what identifies them.
-  JsonMember facts{};
-  std::vector<CaseRecord> cases{};
-  bool complete = false;
+  Result result;
 };
 
 /// Throws an InputError that names the file if it is unreadable, damaged or simulated.

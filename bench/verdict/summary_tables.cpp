@@ -36,7 +36,7 @@ struct JobHeading {
 std::vector<JobHeading> job_headings(std::span<const CaseRecord> cases,
                                      std::span<const JobRanking* const> rankings) {
   const auto ratio = [](const CaseRecord& record) {
-    return record.ratio_fit ? fmt::format("{}", record.ratio_fit->requested) : "-";
+    return record.job.ratio_fit ? fmt::format("{}", record.job.ratio_fit->requested) : "-";
   };
   bool batches = false;
   bool ratios = false;
@@ -44,21 +44,23 @@ std::vector<JobHeading> job_headings(std::span<const CaseRecord> cases,
   std::set<std::tuple<std::string, std::string, int>> seen;
   for (const JobRanking* ranking : rankings) {
     const CaseRecord& record = cases[ranking->cases.front()];
-    batches = batches || !seen.emplace(record.workload, ratio(record), record.ranks).second;
-    ratios = ratios || record.ratio_fit;
-    ranks = ranks || record.ranks != cases[rankings[0]->cases.front()].ranks;
+    batches = batches || !seen.emplace(record.job.model, ratio(record), record.job.ranks).second;
+    ratios = ratios || record.job.ratio_fit;
+    ranks = ranks || record.job.ranks != cases[rankings[0]->cases.front()].job.ranks;
   }
   std::vector<JobHeading> headings;
   if (batches)
-    headings.push_back(
-        {"batch", [](const CaseRecord& job, const CaseRow&) { return std::to_string(job.batch); }});
+    headings.push_back({"batch", [](const CaseRecord& job, const CaseRow&) {
+                          return std::to_string(job.job.batch);
+                        }});
   const auto shown_ratio = [ratio](const CaseRecord& job, const CaseRow& row) {
     return row.missed_ratio ? ratio_text(*row.missed_ratio) : ratio(job);
   };
   if (ratios) headings.push_back({"ratio", shown_ratio});
   if (ranks)
-    headings.push_back(
-        {"ranks", [](const CaseRecord& job, const CaseRow&) { return std::to_string(job.ranks); }});
+    headings.push_back({"ranks", [](const CaseRecord& job, const CaseRow&) {
+                          return std::to_string(job.job.ranks);
+                        }});
   return headings;
 }
 
@@ -218,7 +220,7 @@ std::string strategies_by_jobs(std::span<const CaseRecord> cases, const Strategy
   std::vector<JobColumn> columns;
   for (const JobRanking* ranking : rankings) {
     const CaseRecord& record = cases[ranking->cases.front()];
-    JobColumn& column = columns.emplace_back(JobColumn{record.workload});
+    JobColumn& column = columns.emplace_back(JobColumn{record.job.model});
     for (const JobHeading& heading : headings)
       column.cells.push_back(heading.of(record, verdict.rows[ranking->cases.front()]));
     for (const std::string& label : labels)

@@ -20,13 +20,15 @@ namespace {
 using SweptRecords = std::vector<const CaseRecord*>;
 
 std::vector<std::string> setting_row(const CaseRecord& record, bool sends) {
-  std::vector<std::string> row{record.sweep, "-"};
-  if (record.tax_ns && record.compute_alone_ns > 0) {
-    row[1] = change_text(*record.tax_ns / *record.compute_alone_ns);
+  std::vector<std::string> row{record.choice.sweep, "-"};
+  if (record.recorded.compute_slowdown_ns && record.compute_alone_ns > 0) {
+    row[1] = change_text(*record.recorded.compute_slowdown_ns / *record.compute_alone_ns);
   }
   if (sends) {
-    const auto& summary = record.summary;
-    row.push_back(record.breakdown ? fmt::format("{:.2f}", record.breakdown->busy_ns / 1e6) : "-");
+    const auto& summary = record.timed.summary;
+    row.push_back(record.recorded.breakdown
+                      ? fmt::format("{:.2f}", record.recorded.breakdown->busy_ns / 1e6)
+                      : "-");
     row.push_back(summary ? median_text(*summary, 2) : "-");
   }
   return row;
@@ -39,9 +41,11 @@ std::string best_total(const SweptRecords& records) {
   };
   std::vector<Row> rows;
   for (const CaseRecord* record : records) {
-    if (is_timed(*record) && record->not_used.empty()) rows.push_back({{record->sweep}, record});
+    if (is_timed(*record) && record->outcome.not_used.empty())
+      rows.push_back({{record->choice.sweep}, record});
   }
-  std::ranges::stable_sort(rows, {}, [](const Row& row) { return row.record->summary->median; });
+  std::ranges::stable_sort(rows, {},
+                           [](const Row& row) { return row.record->timed.summary->median; });
   const Standing standing = assign_places(rows, [](const Row& later, const Row& earlier) {
     return compare_cases(*later.record, *earlier.record).ordering;
   });
@@ -59,38 +63,42 @@ std::string best_total(const SweptRecords& records) {
 
 std::string sweep_table(const SweptRecords& records, const std::string& label) {
   const CaseRecord& first = *records.front();
-  const bool sends = first.ranks > 1;
+  const bool sends = first.job.ranks > 1;
   std::vector<std::string> head{"setting", "compute slowdown"};
   if (sends) head.insert(head.end(), {"transfer", "step [95 %]"});
   std::vector<std::vector<std::string>> rows;
   std::string remarks;
   for (const CaseRecord* record : records) {
     rows.push_back(setting_row(*record, sends));
-    if (!record->reason.empty()) {
+    if (!record->outcome.reason.empty()) {
+      remarks += fmt::format("{}: {}: {}\n", record->choice.sweep, name_of(record->outcome.status),
+                             record->outcome.reason);
+    }
+    if (record->timed.link && record->timed.link->overran > 0) {
       remarks +=
-          fmt::format("{}: {}: {}\n", record->sweep, name_of(record->status), record->reason);
+          fmt::format("{}: {} of {} collectives were slower than the link\n", record->choice.sweep,
+                      record->timed.link->overran, record->timed.link->collectives);
     }
-    if (record->link && record->link->overran > 0) {
-      remarks += fmt::format("{}: {} of {} collectives were slower than the link\n", record->sweep,
-                             record->link->overran, record->link->collectives);
+    if (record->outcome.flags.has(Flag::kUnstable)) {
+      remarks += record->choice.sweep + ": warm-up never settled\n";
     }
-    if (std::count(record->flags.begin(), record->flags.end(), "unstable") > 0) {
-      remarks += record->sweep + ": warm-up never settled\n";
-    }
-    if (std::ranges::count(record->flags, "drift") > 0)
-      remarks += record->sweep + ": its time drifted\n";
-    if (!record->not_used.empty()) remarks += record->sweep + ": " + record->not_used + "\n";
+    if (record->outcome.flags.has(Flag::kDrift))
+      remarks += record->choice.sweep + ": its time drifted\n";
+    if (!record->outcome.not_used.empty())
+      remarks += record->choice.sweep + ": " + record->outcome.not_used + "\n";
   }
   return fmt::format("\nWhat overlap costs with {}, {}\n{}{}{}", label,
-                     counted(bucket_count(first.plan), "bucket"), format_table(head, rows), remarks,
+                     counted(bucket_count(first.planned.plan), "bucket"), format_table(head, rows),
+                     remarks,
                      sends ? "" : "One GPU sends nothing, so no setting is named the best.\n");
 }
 
 // Returns the cases of the strategy of set[index], if that is the unchanged one of a sweep.
 CaseList sweep_of(std::span<const CaseRecord> set, std::size_t index) {
   CaseList sweep;
-  for (std::size_t i = 0; i < set.size() && set[index].sweep == kUnswept; ++i) {
-    if (set[i].strategy == set[index].strategy && set[i].options == set[index].options)
+  for (std::size_t i = 0; i < set.size() && set[index].choice.sweep == kUnswept; ++i) {
+    if (set[i].choice.strategy == set[index].choice.strategy &&
+        set[i].choice.options == set[index].choice.options)
       sweep.push_back(i);
   }
   if (sweep.size() == 1) sweep.clear();

@@ -92,6 +92,24 @@ def make_config(tmp_path: Path):
 
 
 @pytest.fixture
+def disproved_costs(make_config, tmp_path: Path) -> Path:
+    """A run of a profile whose link is faster, and whose top-k is slower, than those that it gets."""
+
+    def line(latency_ns: float, ns_per_byte: float) -> dict:
+        return {"model": "linear", "a_ns": latency_ns, "b_ns_per_byte": ns_per_byte}
+
+    profile = {
+        "schema": "mergewise/profile/1", "name": "given", "ranks": 2, "forward_ns": 1e6,
+        "tensors": [{"name": f"t{i}", "bytes": 40000, "backward_ns": 5e6} for i in range(3)],
+        "all_reduce": line(1e6, 20), "all_gather": line(1e6, 20),
+        "compressors": {"topk": {"compress": line(4e7, 0.04), "decompress": line(2e5, 0.01)}}}
+    (tmp_path / "given.json").write_text(json.dumps(profile))
+    return make_config("disproved", workloads=[{"profile": "given.json"}], strategies=["ddp", "wfbp"],
+                       compressors=["none", "topk"], link={"a_us": 1000, "gbps": 0.02},
+                       iterations={"block": 1, "max": 5})
+
+
+@pytest.fixture
 def long_config(make_config):
     """A run that would go on for minutes: for tests that end it."""
     return make_config("long", iterations={"block": 2, "max": 100000, "target": 1e-9}, deadline="10s",

@@ -40,15 +40,11 @@ def test_several_models_end_with_a_table_and_a_list_for_each_compressor(
     between = done.stdout[done.stdout.index("Hosts:") : done.stdout.index("Result:")]
     assert len(re.findall(r"\n +net0 +net1\n(?!strategy)", between)) == between.count("score [95 %]") == 2
     assert "against DDP's default with topk density=0.01, in percent" in page and page.count("MergeComp") == 1
-    dense, compressed = result["conclusion"]
-    assert compressed["compression_text"] in between and "net1" in compressed["compression_text"]
-    for conclusion in (dense, compressed):
-        assert conclusion["text"] in between
-        for gain in (job["over_ddp"] for job in conclusion["jobs"]):
-            fastest, ddp = (cases[gain[key]]["summary"]["median_ns"] for key in ("case", "against"))
-            assert sum(gain["parts_ns"].values()) == pytest.approx(ddp - fastest, abs=1)
+    verdict = result["verdict"]
+    assert [headline["compressor"] for headline in verdict["headlines"]] == ["none", "topk density=0.01"]
+    assert re.search(r"(?s)Without compression, .*With topk density=0.01, .*itself, which is lossy.* on net1", between)
     assert program.run("run", config, "--out", tmp_path, "--resume").returncode == 0
-    assert result_of(tmp_path)["conclusion"] == result["conclusion"]
+    assert result_of(tmp_path)["verdict"] == verdict
 
 
 def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_words(
@@ -65,7 +61,8 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
     done = program.run("run", config, "--out", tmp_path)
     text, page, result = done.stdout, page_of(tmp_path / "result.json"), result_of(tmp_path)
     conditions = "Compute: simulated (the layers only wait). Link: emulated"
-    winner, advice = result["conclusion"][0]["text"], result["advice"]["headline"]
+    winner = " ".join(program.run("report", tmp_path, "--format", "table").stdout.split())
+    advice = result["advice"]["headline"]
     assert text.index(conditions) < text.index("vs DDP") < text.index("\nhidden: ") < text.index(f"Advice: {advice}")
     assert text.count("step ms") == 1 and "against default" not in text and "samples/s" not in text + page
     name, gain = re.match(r"`(\w+)` saves ([\d.]+ %)", advice).groups()
@@ -87,7 +84,8 @@ def test_one_model_gets_one_table_then_its_conclusion_and_advice_in_the_same_wor
 
 def test_one_rank_behind_an_emulated_link_is_not_ranked(program: Any, make_config: Any, tmp_path: Path) -> None:
     done = program.run("run", make_config(ranks=[1], link={"a_us": 100, "gbps": 1}), "--out", tmp_path)
-    assert "Link: none" in done.stdout and "hidden" not in done.stdout and result_of(tmp_path)["conclusion"] == []
+    assert "Link: none" in done.stdout and "hidden" not in done.stdout
+    assert result_of(tmp_path)["verdict"]["headlines"] == []
 
 
 def test_the_screen_and_the_page_name_the_gpu_whose_times_the_layers_wait_for(program: Any, tmp_path: Path) -> None:

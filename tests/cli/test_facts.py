@@ -151,8 +151,8 @@ SOURCES = {
     "version.commit": "environment.mergewise.git_revision",
     "version.method": "method",
 }
-# A requeued job may find another release.
-IRRELEVANT = {"rank": set(), "resume": {"version.mergewise", "version.commit", "version.method"}}
+# A requeued job may find another build.
+IRRELEVANT = {"rank": set(), "resume": {"version.mergewise", "version.commit"}}
 
 
 def edited(value: Any) -> Any:

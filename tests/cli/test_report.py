@@ -94,3 +94,20 @@ def test_simulated_compression_that_sends_more_says_so(program, tmp_path):
     assert done.stdout.count("sends more than none") == 1
     page = (tmp_path / "out/a/report.html").read_text()
     assert "0.6 sends more than no compression" in page and "0.4 sends more" not in page
+
+
+@pytest.mark.parametrize("costs", ["pinned by the profile", "calibrated in this run", "as are the plans"])
+def test_a_run_and_its_report_print_the_same(program, make_config, disproved_costs, tmp_path, costs):
+    source = disproved_costs if "pinned" in costs else make_config(compressors=["none", "int8"])
+    if "plans" in costs:
+        assert program.run("run", source, "--out", tmp_path / "first").returncode == 0
+        source = tmp_path / "first"
+    ran = program.run("run", source, "--out", tmp_path / "out", "-v", COLUMNS="400").stdout
+    reported = program.run("report", tmp_path / "out", "--format", "table", COLUMNS="400").stdout
+
+    def lines(text):
+        return [line for line in text.splitlines() if line and not line.startswith(("Result:", "Trace:", "Plan:"))]
+
+    assert costs in ran and lines(reported) == lines(ran)
+    if "pinned" in costs:
+        assert "The plans for topk assume" in ran and "collectives of" in ran and " 0 ns" not in ran

@@ -101,6 +101,22 @@ def test_a_whole_result_is_not_measured_again_where_memory_differs_a_little(prog
     assert result_of(folder)["complete"]
 
 
+def test_resuming_a_finished_run_changes_nothing(program: Any, disproved_costs: Path, tmp_path: Path) -> None:
+    run = ("run", disproved_costs, "--out", tmp_path, "-v")
+    first = program.run(*run, COLUMNS="400")
+    before = result_of(tmp_path)
+    assert "The plans for topk assume" in first.stdout, first.stderr
+    for starts in (1, 2):
+        assert program.run(*run, "--resume", COLUMNS="400").stdout == first.stdout
+        after = result_of(tmp_path)
+        assert len(after.pop("resumed")) == starts and after == before
+
+
+def test_a_result_of_another_method_is_refused(program: Any, folder: Path) -> None:
+    (folder / "result.json").write_text(json.dumps(result_of(folder) | {"method": 9}))
+    assert "`method` 9, and this release has" in refusal(program, folder)
+
+
 def test_a_kept_case_that_the_budget_cut_short_still_asks_for_more(program: Any, folder: Path) -> None:
     result = result_of(folder)
     result["cases"][0].update(stopped="budget", flags=["few_samples"])
@@ -129,7 +145,7 @@ def test_another_kind_of_machine_is_refused(program: Any, folder: Path, key: str
     [
         ("config.yaml", "max: 10", "max: 12", "the config's `iterations.max` was 10 and is now 12"),
         ("model.yaml", "backward_ms: 1", "backward_ms: 2", 'the model was "net (batch 1'),
-        ("result.json", '"schema"', "", "not a valid result"),
+        ("result.json", '"schema"', "", "it is damaged"),
         ("result.json", '"setup"', '"other"', "no `setup`"),
         ("result.json", '"samples_ns"', '"other"', "it is damaged"),
     ],

@@ -141,7 +141,7 @@ def make_steady(result: Document) -> None:
         case["breakdown"] |= {"busy_ns": 4e6, "hidden_ns": 3e6, "exposed_ns": 1e6}
         case["spans"] = [span for span in case["spans"] if span["activity"] == "forward"]
     result["trust"] = {"level": "trusted", "causes": [], "text": ""}
-    for derived in ("verdict", "comparisons", "advice", "conclusion", "low_power"):
+    for derived in ("verdict", "comparisons", "advice", "low_power"):
         result.pop(derived, None)
 
 

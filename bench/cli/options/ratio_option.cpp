@@ -71,8 +71,8 @@ std::string remedy_for_skipped(DeviceKind device, const std::vector<CaseRecord>&
   const bool on_gpus = device == DeviceKind::kCuda;
   std::set<double> reachable;
   for (const CaseRecord& record : cases) {
-    if (record.ratio_fit && record.ratio_fit->reachable >= 1e-3)
-      reachable.insert(std::min(record.ratio_fit->reachable, 1e3));
+    if (record.job.ratio_fit && record.job.ratio_fit->reachable >= 1e-3)
+      reachable.insert(std::min(record.job.ratio_fit->reachable, 1e3));
   }
   const char* const device_flag = on_gpus ? " --device cuda" : "";
   if (!reachable.empty()) {
@@ -80,7 +80,7 @@ std::string remedy_for_skipped(DeviceKind device, const std::vector<CaseRecord>&
     return on_gpus ? lower + ", or `mergewise run papers_real --device cuda`, which slows the link"
                    : lower;
   }
-  if (std::ranges::all_of(cases, [](const CaseRecord& record) { return record.ranks == 1; }))
+  if (std::ranges::all_of(cases, [](const CaseRecord& record) { return record.job.ranks == 1; }))
     return on_gpus ? "start more ranks, or let one GPU emulate its peers with `mergewise run "
                      "papers_real --device cuda`"
                    : try_with("--ranks", "2");

@@ -33,37 +33,39 @@ bool is_of_job(const CaseRecord& record, const CaseQuery& query) {
            });
   };
   const JobFlags& job = query.job;
-  return names(job.models, record.workload) && names(job.config.clusters, record.cluster) &&
-         (job.model.accelerator.empty() || names({job.model.accelerator}, record.accelerator)) &&
-         allows(job.batches, record.batch) && allows(job.config.ranks, record.ranks) &&
-         allows(job.config.bandwidths_gbps, record.gbps) &&
-         allows(job.config.latencies_us, record.latency_us.value_or(0)) &&
-         allows(query.ratios, requested_ratio(record.ratio_fit).value_or(0));
+  return names(job.models, record.job.model) && names(job.config.clusters, record.job.cluster) &&
+         (job.model.accelerator.empty() ||
+          names({job.model.accelerator}, record.job.accelerator)) &&
+         allows(job.batches, record.job.batch) && allows(job.config.ranks, record.job.ranks) &&
+         allows(job.config.bandwidths_gbps, record.job.gbps) &&
+         allows(job.config.latencies_us, record.job.latency_us.value_or(0)) &&
+         allows(query.ratios, requested_ratio(record.job.ratio_fit).value_or(0));
 }
 
 bool has_given_options(const CaseRecord& record, Options given) {
   if (given.values().empty()) return true;
-  if (record.strategy == kDdpBaseline && !given.contains("first_cap_bytes") &&
+  if (record.choice.strategy == kDdpBaseline && !given.contains("first_cap_bytes") &&
       (given.contains("caps") || given.contains("cap_bytes"))) {
-    if (ddp_setting(given).caps != ddp_setting(record.options).caps) return false;
+    if (ddp_setting(given).caps != ddp_setting(record.choice.options).caps) return false;
     given.erase("caps");
     given.erase("cap_bytes");
   }
-  const std::vector<OptionSpec> specs = make_strategy(record.strategy)->options();
+  const std::vector<OptionSpec> specs = make_strategy(record.choice.strategy)->options();
   const Options wanted = resolve(specs, given);
-  const Options own = resolve(specs, record.options);
+  const Options own = resolve(specs, record.choice.options);
   return std::ranges::all_of(given.values(), [&](const auto& option) {
     return wanted.values().at(option.first) == own.values().at(option.first);
   });
 }
 
 std::string option_flags(const CaseRecord& record) {
-  Options named = record.named_options.value_or(record.options);
-  if (record.options.contains("file"))
-    named = Options({{"file", record.options.values().at("file")}});
-  if (record.strategy == kDdpBaseline && ddp_setting(record.options).caps.size() == 1) {
+  Options named = record.choice.named_options.value_or(record.choice.options);
+  if (record.choice.options.contains("file"))
+    named = Options({{"file", record.choice.options.values().at("file")}});
+  if (record.choice.strategy == kDdpBaseline &&
+      ddp_setting(record.choice.options).caps.size() == 1) {
     for (const char* name : {"caps", "cap_bytes", "first_cap_bytes"}) named.erase(name);
-    named.set("bucket_cap_mb", cap_mebibytes(ddp_setting(record.options).caps.front()));
+    named.set("bucket_cap_mb", cap_mebibytes(ddp_setting(record.choice.options).caps.front()));
   }
   std::vector<std::string> flags;
   for (const auto& [name, value] : named.values())
@@ -72,16 +74,16 @@ std::string option_flags(const CaseRecord& record) {
 }
 
 std::vector<std::string> flags_of_case(const CaseRecord& record) {
-  std::string compressor = record.compressor;
+  std::string compressor = record.set.compressor;
   std::ranges::replace(compressor, ' ', ',');
-  return {"--model " + shell_word(record.workload),
-          fmt::format("--comm-ratio {}", requested_ratio(record.ratio_fit).value_or(0)),
-          fmt::format("--batch {}", record.batch),
-          fmt::format("--ranks {}", record.ranks),
-          "--cluster " + shell_word(record.cluster),
-          "--gpu " + shell_word(record.accelerator),
-          fmt::format("--network-gbps {}", record.gbps),
-          fmt::format("--network-latency-us {}", record.latency_us.value_or(0)),
+  return {"--model " + shell_word(record.job.model),
+          fmt::format("--comm-ratio {}", requested_ratio(record.job.ratio_fit).value_or(0)),
+          fmt::format("--batch {}", record.job.batch),
+          fmt::format("--ranks {}", record.job.ranks),
+          "--cluster " + shell_word(record.job.cluster),
+          "--gpu " + shell_word(record.job.accelerator),
+          fmt::format("--network-gbps {}", record.job.gbps),
+          fmt::format("--network-latency-us {}", record.job.latency_us.value_or(0)),
           "--compressor " + shell_word(compressor),
           option_flags(record)};
 }
@@ -137,11 +139,11 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
   std::vector<std::string> strategies;
   CasePointers of_strategy;
   for (const CaseRecord& record : result.cases) {
-    add_if_new(strategies, record.strategy);
+    add_if_new(strategies, record.choice.strategy);
   }
   const std::string strategy = spelled_as(query.strategy, strategies);
   for (const CaseRecord& record : result.cases) {
-    if (record.strategy == strategy && !is_swept(record)) of_strategy.push_back(&record);
+    if (record.choice.strategy == strategy && !is_swept(record)) of_strategy.push_back(&record);
   }
   if (of_strategy.empty()) {
     throw InputError(fmt::format("{} has {}: give one of them with --strategy", file,
@@ -152,9 +154,9 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
   CasePointers found = of_strategy;
   std::erase_if(found, [&](const CaseRecord* record) {
     return !is_of_job(*record, query) || !has_given_options(*record, query.options) ||
-           (!compressor.empty() && record->compressor != compressor &&
+           (!compressor.empty() && record->set.compressor != compressor &&
             !(query.compressor.back() == compressor &&
-              record->compressor.starts_with(compressor + " ")));
+              record->set.compressor.starts_with(compressor + " ")));
   });
   if (found.empty()) {
     throw InputError(
@@ -162,11 +164,11 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
                     excerpt(query.strategy), file, lines_of_flags(of_strategy)));
   }
   prefer(found, [&](const CaseRecord* record) {
-    return record->compressor == (compressor.empty() ? "none" : compressor);
+    return record->set.compressor == (compressor.empty() ? "none" : compressor);
   });
   prefer(found, [&](const CaseRecord* record) {
-    return record->named_options &&
-           record->named_options->values().size() == query.options.values().size();
+    return record->choice.named_options &&
+           record->choice.named_options->values().size() == query.options.values().size();
   });
   prefer(found, [](const CaseRecord* record) { return !gathers_16_bit_weights(*record); });
   prefer(found, [](const CaseRecord* record) { return !rounds_gradients(*record); });
@@ -175,11 +177,11 @@ const CaseRecord& measured_case(const Result& result, const CaseQuery& query,
                                  found.size(), excerpt(query.strategy), lines_of_flags(found)));
   }
   const CaseRecord& record = *found.front();
-  if (record.plan.groups.empty() || record.plan.kind() == PlanKind::kSharded) {
-    throw InputError(
-        fmt::format("{} has no whole plan of '{}'{}: make one with --model or --profile", file,
-                    excerpt(query.strategy),
-                    record.reason.empty() ? "" : " (" + excerpt(record.reason, 200) + ")"));
+  if (record.planned.plan.groups.empty() || record.planned.plan.kind() == PlanKind::kSharded) {
+    throw InputError(fmt::format(
+        "{} has no whole plan of '{}'{}: make one with --model or --profile", file,
+        excerpt(query.strategy),
+        record.outcome.reason.empty() ? "" : " (" + excerpt(record.outcome.reason, 200) + ")"));
   }
   return record;
 }

@@ -10,8 +10,8 @@
 #include "bench/result/report_page.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_directory.hpp"
+#include "bench/result/upgrade.hpp"
 #include "bench/screen/measured_screen.hpp"
-#include "bench/tools/advice/stored/stored_result.hpp"
 #include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/pooled_launches.hpp"
 #include "bench/verdict/run_text.hpp"
@@ -34,16 +34,17 @@ std::string launches_json(const PooledLaunches& pooled) {
 }
 
 std::string pooled_table(const PooledLaunches& pooled, bool verbose, const ScreenPaths& paths) {
-  const Result first = finished_result(pooled.first_result);
-  const StepEvidence evidence(
-      std::vector<std::span<const CaseRecord>>(pooled.cases.begin(), pooled.cases.end()));
+  const Result& first = pooled.results.front();
+  std::vector<std::span<const CaseRecord>> cases;
+  for (const Result& result : pooled.results) cases.emplace_back(result.cases);
+  const StepEvidence evidence(cases);
   Screen screen = measured_screen(first, evidence, pooled.verdict, SkippedCases::kShown);
   screen.conditions = run_conditions(first, pooled.verdict);
   screen.warnings[Warning::kUnequalLaunches] = join(pooled.notes, " ");
   screen.paths = paths;
   if (!verbose) return screen_text(screen);
   screen.paths.long_form.clear();
-  return screen_text(screen, pooled_summary(pooled.cases.front(), pooled.verdict));
+  return screen_text(screen, pooled_summary(pooled.results.front().cases, pooled.verdict));
 }
 
 void print_pooled(const PooledLaunches& pooled, const LaunchesOutput& output,
@@ -51,7 +52,8 @@ void print_pooled(const PooledLaunches& pooled, const LaunchesOutput& output,
   const std::string& format = output.format;
   if (format != "table") print_notes(pooled.notes);
   if (is_row_format(format)) {
-    fmt::print(standard_output(), "{}", case_rows(pooled.cases.front(), pooled.verdict, format));
+    fmt::print(standard_output(), "{}",
+               case_rows(pooled.results.front().cases, pooled.verdict, format));
     return;
   }
   fmt::print(
@@ -108,9 +110,8 @@ bool only_cases_failed(const std::filesystem::path& result,
                        std::filesystem::file_time_type before) {
   std::error_code missing;
   if (std::filesystem::last_write_time(result, missing) == before || missing) return false;
-  const StoredLaunch launch = read_launch(result);
-  return launch.complete &&
-         std::ranges::count(launch.cases, CaseStatus::kFailed, &CaseRecord::status) > 0;
+  const Result launch = read_launch(result).result;
+  return launch.complete && count_with(launch.cases, CaseStatus::kFailed) > 0;
 }
 
 }  // namespace
@@ -155,14 +156,7 @@ void rank_launches(const std::filesystem::path& directory, const LaunchesOutput&
 
 void print_launches(const std::filesystem::path& file, const LaunchesOutput& output) {
   const Node root = parse_file(file, kDataLimits);
-  std::vector<std::filesystem::path> results;
-  if (const auto listed = root.find("results")) {
-    for (const Node& name : listed->as_list()) results.emplace_back(name.text());
-  } else {
-    const std::int64_t count = root.at("launches").as_integer(1, 1000);
-    for (int i = 1; i <= count; ++i)
-      results.emplace_back(fmt::format("{}{}/result.json", kLaunchPrefix, i));
-  }
+  const std::vector<std::filesystem::path> results = pooled_results(root);
   if (results.size() < 2)
     root.fail("fewer than two launches are listed: run `mergewise rank` again");
   print_pooled(pool_launches(file.parent_path(), results, false), output, {});

@@ -19,7 +19,10 @@ JsonMember advice_of_run(const Result& result, const AdviceRequest& request) {
   const std::vector<SettingAdvice> settings = advise_on(result, request);
   JsonMember advice;
   *advice = advice_json(settings);
-  if (settings.empty() && std::ranges::all_of(result.cases, sends_nothing, &CaseRecord::flags))
+  const auto has_one_rank = [](const CaseRecord& record) {
+    return sends_nothing(record.outcome.flags);
+  };
+  if (settings.empty() && std::ranges::all_of(result.cases, has_one_rank))
     (*advice)["headline"] = "There is no advice, since one rank sends nothing.";
   return advice;
 }

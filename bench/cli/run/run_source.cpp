@@ -17,8 +17,8 @@
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
 #include "bench/measure/repeat/added_strategies.hpp"
+#include "bench/result/result_reader.hpp"
 #include "bench/runtime/nvtx/ranges.hpp"
-#include "bench/tools/advice/stored/stored_result.hpp"
 
 #include <fmt/format.h>
 

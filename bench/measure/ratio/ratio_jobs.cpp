@@ -2,11 +2,8 @@
 #include "bench/measure/ratio/ratio_jobs.hpp"
 
 #include "bench/loaders/resized_workload.hpp"
-#include "bench/result/result_reader.hpp"
-#include "bench/result/resume.hpp"
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -15,22 +12,22 @@
 
 namespace mergewise {
 
-nlohmann::json fitted_jobs_of(const nlohmann::json& result) {
-  auto jobs = result.value("fitted_jobs", std::set<nlohmann::json>());
-  for (const nlohmann::json& record : result.at("cases")) {
-    if (ratio_fit_from(record.at("workload")))
-      jobs.insert(nlohmann::json{{"workload", record["workload"]}, {"ranks", record.at("ranks")}});
+std::vector<FittedJob> fitted_jobs_of(const Result& result) {
+  std::vector<FittedJob> jobs = result.fitted_jobs;
+  std::set<JobKey> known;
+  for (const CaseRecord& record : result.cases) {
+    const JobRecord& job = record.job;
+    if (job.ratio_fit && known.insert(key_of(job)).second)
+      jobs.push_back(
+          {.model = job.model, .batch = job.batch, .fit = *job.ratio_fit, .ranks = job.ranks});
   }
   return jobs;
 }
 
-KeptFits kept_fits(const nlohmann::json& fitted_jobs) {
+KeptFits kept_fits(const std::vector<FittedJob>& jobs) {
   KeptFits kept;
-  for (const nlohmann::json& job : fitted_jobs) {
-    const nlohmann::json& workload = job.at("workload");
-    const KeptFit chosen{workload.at("batch"), ratio_fit_from(workload).value()};
-    kept[job_id(workload.at("name"), chosen.batch, chosen.fit, job.at("ranks"))] = chosen;
-  }
+  for (const FittedJob& job : jobs)
+    kept[job_key(job.model, job.batch, job.fit, job.ranks)] = {.batch = job.batch, .fit = job.fit};
   return kept;
 }
 
@@ -39,12 +36,11 @@ RatioJobs::RatioJobs(const std::vector<LoadedWorkload>& workloads, RatioSite sit
     : site_(std::move(site)) {
   for (const LoadedWorkload& loaded : workloads) {
     if (!loaded.ratio || !loaded.stored.empty()) continue;
-    const Workload& workload = loaded.workload;
+
     const RatioFit& asked = *loaded.ratio;
     Job& job = jobs_.emplace_back(Job{&loaded, {1, asked}});
     const RatioTerms terms = terms_of(job);
-    if (const auto known = kept.find(job_id(workload.name, workload.batch, asked, site_.ranks));
-        known != kept.end()) {
+    if (const auto known = kept.find(key_of(loaded, site_.ranks)); known != kept.end()) {
       const double slower = known->second.fit.slowed.value_or(SlowedLink{}).factor;
       job = {&loaded, known->second, slower * terms.all_reduce_ns / asked.requested, -1};
     } else if (site_.has_clock && asked.by_batch) {
@@ -74,7 +70,7 @@ bool RatioJobs::needs_search(const LoadedWorkload& job) const {
       jobs_, [&](const Job& own) { return &own.fitted == &job && own.needs_search; });
 }
 
-nlohmann::json RatioJobs::search(const LoadedWorkload& job) {
+std::vector<FittedJob> RatioJobs::search(const LoadedWorkload& job) {
   std::vector<Job*> of_model;
   for (Job& own : jobs_) {
     if (own.given->workload.name == job.workload.name) of_model.push_back(&own);
@@ -84,12 +80,13 @@ nlohmann::json RatioJobs::search(const LoadedWorkload& job) {
   BatchSearch batches = site_.search(*open.at(0)->given);
   for (Job* const own : open) fit_batch(*own, batches);
   skip_repeated_batches(of_model);
-  nlohmann::json found = nlohmann::json::array();
+  std::vector<FittedJob> found;
   for (Job* const own : open) {
     make_workload(*own);
-    nlohmann::json workload = to_json(own->chosen.fit);
-    workload.update({{"name", own->given->workload.name}, {"batch", own->chosen.batch}});
-    found.push_back({{"workload", workload}, {"ranks", site_.ranks}});
+    found.push_back({.model = own->given->workload.name,
+                     .batch = own->chosen.batch,
+                     .fit = own->chosen.fit,
+                     .ranks = site_.ranks});
   }
   return found;
 }

@@ -4,8 +4,7 @@
 
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/measure/ratio/batch_search.hpp"
-
-#include <nlohmann/json_fwd.hpp>
+#include "bench/result/result.hpp"
 
 #include <functional>
 #include <list>
@@ -20,12 +19,12 @@ struct KeptFit {
   std::int64_t batch = 1;
   RatioFit fit;
 };
-using KeptFits = std::map<std::string, KeptFit>;  ///< by job_id()
+using KeptFits = std::map<JobKey, KeptFit>;
 
-/// fitted_jobs_of() extracts the chosen layer times and batches from a result's `cases` and
-/// `fitted_jobs`, as JSON that is small enough to send to all ranks. kept_fits() reads that JSON.
-[[nodiscard]] nlohmann::json fitted_jobs_of(const nlohmann::json& result);
-[[nodiscard]] KeptFits kept_fits(const nlohmann::json& fitted_jobs);
+/// Returns what a result has chosen for each job with a ratio. It is small enough to send to all
+/// ranks.
+[[nodiscard]] std::vector<FittedJob> fitted_jobs_of(const Result& result);
+[[nodiscard]] KeptFits kept_fits(const std::vector<FittedJob>& jobs);
 
 /// The ranks that a job runs on.
 struct RatioSite {
@@ -57,9 +56,9 @@ class RatioJobs {
   /// address stays valid, but search() changes the job.
   [[nodiscard]] const LoadedWorkload& job_of(const LoadedWorkload& given) const;
   [[nodiscard]] bool needs_search(const LoadedWorkload& job) const;
-  /// Finds the batches of all jobs of this job's model, and returns them as `fitted_jobs`. Of the
+  /// Finds the batches of all jobs of this job's model, and returns them. Of the
   /// ratios that lead to one batch on an unslowed link, all but the nearest are skipped.
-  nlohmann::json search(const LoadedWorkload& job);
+  std::vector<FittedJob> search(const LoadedWorkload& job);
 
  private:
   struct Job {

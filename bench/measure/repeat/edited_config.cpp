@@ -129,18 +129,18 @@ bool has_cases(const StoredRun& run, const ChoiceConfig& compressor) {
   });
 }
 
-void check_config_has_cases(const nlohmann::json& document, const std::vector<std::size_t>& entries,
+void check_config_has_cases(const Result& result, const std::vector<std::size_t>& entries,
                             StoredRun& run) {
-  const bool is_older = !document.contains("run_id");
-  const bool is_complete = document.value("complete", true);
-  const nlohmann::json setup = document.value("setup", nlohmann::json::object());
+  const bool is_older = result.run_id.empty();
+  const bool is_complete = result.complete;
+  const nlohmann::json setup = result.setup->is_null() ? nlohmann::json::object() : *result.setup;
   check_strategies(run, is_older);
   // Older repetitions of an incomplete result kept the compressors that it never began.
   for (const ChoiceConfig& compressor : run.config.compressors) {
     if (is_complete && !(is_older && setup.contains("repeats")) && !has_cases(run, compressor))
       reject_edit("compressor", "'" + label_of(compressor) + "'");
   }
-  const nlohmann::json& named = document.at("config").at("workloads");
+  const nlohmann::json& named = result.config->at("workloads");
   // Real GEMMs load the model that the config names, and compare its tensors with the stored ones.
   const bool checks_sources =
       setup.contains("workloads") && run.config.compute.mode != ComputeMode::kGemm;

@@ -4,8 +4,7 @@
 #pragma once
 
 #include "bench/measure/repeat/stored_run.hpp"
-
-#include <nlohmann/json_fwd.hpp>
+#include "bench/result/result.hpp"
 
 #include <cstddef>
 #include <vector>
@@ -17,7 +16,7 @@ namespace mergewise {
 
 /// Throws InputError for a strategy, compressor or workload without a case, unless the stored run
 /// itself may have left it out. `entries` has each stored workload's index in the config.
-void check_config_has_cases(const nlohmann::json& document, const std::vector<std::size_t>& entries,
+void check_config_has_cases(const Result& result, const std::vector<std::size_t>& entries,
                             StoredRun& run);
 
 }  // namespace mergewise

@@ -11,8 +11,7 @@
 #include "bench/measure/repeat/edited_config.hpp"
 #include "bench/measure/repeat/workload_sources.hpp"
 #include "bench/plan/time_model.hpp"
-#include "bench/result/result_reader.hpp"
-#include "bench/result/resume.hpp"
+#include "bench/result/result_json.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -23,6 +22,9 @@ namespace mergewise {
 namespace {
 
 using nlohmann::json;
+
+constexpr const char* kCasesDoNotFit =
+    "its cases do not fit its config and its profiles: give the file as the run wrote it";
 
 std::vector<ChoiceConfig> stored_choices(const json& list) {
   std::vector<ChoiceConfig> choices;
@@ -36,18 +38,12 @@ std::vector<ChoiceConfig> stored_choices(const json& list) {
 
 // The config's reader would look for files that a repetition does not need, so it gets stand-ins
 // for the keys that can name one.
-RunConfig stored_config(const json& document, const std::filesystem::path& file) {
-  const json& stored = document.at("config");
+RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
   json plain = stored;
-  if (document.value("method", 1) < kMethodOfPaddingInPlace && is_gpu(stored.value("device", "")))
-    plain["nccl"].emplace("uneven_shards", "grouped");
   plain["workloads"] = json::array({{{"model", "resnet50"}, {"batch", 1}}});
   plain["strategies"] = "all";
   plain.erase("strategies_by_compressor");
   plain.at("compute").erase("accelerator");
-  // Builds without these keys did this on every device, whatever today's defaults are.
-  plain["compute"].emplace("precision", "fp32");
-  plain["compute"].emplace("priority", "normal");
   RunConfig config =
       run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
   config.compute.accelerator = stored.at("compute").at("accelerator");
@@ -61,40 +57,40 @@ RunConfig stored_config(const json& document, const std::filesystem::path& file)
   return config;
 }
 
-ReadyPlan plan_to_repeat(const CaseRecord& record, const json& stored, const Profile& profile) {
-  ReadyPlan ready{record.strategy, {},
-                  record.reason,   false,
-                  record.options,  stored.value("within_optimal", true)};
-  ready.named_options = record.named_options;
-  if (record.status == CaseStatus::kSkipped || record.plan.groups.empty()) return ready;
-  check(record.plan, profile.tensors.size());
+ReadyPlan plan_to_repeat(const CaseRecord& record, const Profile& profile) {
+  ReadyPlan ready{record.choice.strategy, {},
+                  record.outcome.reason,  false,
+                  record.choice.options,  record.predicted.within_optimal};
+  ready.named_options = record.choice.named_options;
+  if (record.outcome.status == CaseStatus::kSkipped || record.planned.plan.groups.empty())
+    return ready;
+
   const TimeModel model(profile);
   const auto can_be_sent = [&](const Group& group) {
     return model.wire().dense() ? group.collective != Collective::kAllToAll
                                 : group.collective == model.collective();
   };
-  const std::optional<Sharding>& sharding = record.plan.sharding;
-  if ((record.plan.sharded && !(sharding && never_stalls(*sharding))) ||
-      stored.at("plan").contains("chunking") ||
-      !std::ranges::all_of(record.plan.groups, can_be_sent))
-    throw InputError(fmt::format("the plan of '{}' cannot be replayed", excerpt(record.strategy)));
-  (void)predict_iteration(model, record.plan);  // A missing cost must show before any rank starts.
-  ready.plan = record.plan;
-  // Older runs predicted a type that they did not send.
-  if (!record.gathered_dtype) ready.plan.gather_dtype.reset();
+  const std::optional<Sharding>& sharding = record.planned.plan.sharding;
+  if ((record.planned.plan.sharded && !(sharding && never_stalls(*sharding))) ||
+      record.planned.plan.chunking || !std::ranges::all_of(record.planned.plan.groups, can_be_sent))
+    throw InputError(
+        fmt::format("the plan of '{}' cannot be replayed", excerpt(record.choice.strategy)));
+  (void)predict_iteration(model,
+                          record.planned.plan);  // A missing cost must show before any rank starts.
+  ready.plan = record.planned.plan;
   return ready;
 }
 
-LoadedWorkload stored_workload(const json& described, const Profile& profile,
+LoadedWorkload stored_workload(const JobRecord& job, const Profile& profile,
                                const std::filesystem::path& file) {
   LoadedWorkload loaded = workload_of_profile(profile, file);
   loaded.cases.emplace();
-  loaded.workload.name = described.at("name");
-  loaded.workload.batch = described.at("batch");
-  loaded.ratio = ratio_fit_from(described);
-  loaded.workload.times_from = described.value("times_from", "");
+  loaded.workload.name = job.model;
+  loaded.workload.batch = job.batch;
+  loaded.ratio = job.ratio_fit;
+  loaded.workload.times_from = job.times_from;
   for (const TimesKind kind : {TimesKind::kModeled, TimesKind::kMeasured}) {
-    if (described.value("times", "") == name_of(kind)) loaded.workload.times = kind;
+    if (job.times == name_of(kind)) loaded.workload.times = kind;
   }
   return loaded;
 }
@@ -102,49 +98,41 @@ LoadedWorkload stored_workload(const json& described, const Profile& profile,
 // Returns each workload's index in the config. A run measures them in that order. One with a ratio
 // appears again for each number of ranks, and for each compressor whose message it counts.
 std::vector<std::size_t> config_entries(const std::vector<LoadedWorkload>& workloads) {
-  std::map<std::string, std::size_t> known;
+  std::map<JobKey, std::size_t> known;
   std::vector<std::size_t> entries;
   for (const LoadedWorkload& loaded : workloads) {
-    std::optional<RatioFit> ratio = loaded.ratio;
-    if (ratio) ratio->compressor.clear();
-    const std::string id = job_id(loaded.workload.name, loaded.workload.batch, ratio, 0);
-    entries.push_back(known.try_emplace(id, known.size()).first->second);
+    const JobKey entry = of_workload_entry(key_of(loaded, 1));
+    entries.push_back(known.try_emplace(entry, known.size()).first->second);
   }
   return entries;
 }
 
-void add_stored_case(json& stored, const json& profiles, StoredRun& run) {
-  const CaseRecord record = case_with_timeline(stored, false);
-  if (!record.sweep.empty() && record.sweep != kUnswept)
-    return;  // The config's sweep adds it again.
-  const auto read_profile = [&] {
-    return profile_from(parse_text(profiles.at(record.profile).dump(), "its profile", kDataLimits));
-  };
+void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& run) {
+  if (is_swept(record)) return;  // The config's sweep adds it again.
+  const auto stored = result.profiles.find(record.set.profile);
+  if (stored == result.profiles.end()) throw InputError(kCasesDoNotFit);
+  const Profile& profile = stored->second;
+  // A workload without a ratio serves all numbers of ranks.
   auto loaded = std::ranges::find_if(run.workloads, [&](const LoadedWorkload& known) {
-    return known.workload.name == record.workload && known.workload.batch == record.batch &&
-           requested_ratio(known.ratio) == requested_ratio(record.ratio_fit) &&
-           counted_compressor(known.ratio) == counted_compressor(record.ratio_fit) &&
-           (!known.ratio || known.stored.begin()->first.first == record.ranks);
+    const int ranks = known.ratio ? known.stored.begin()->first.first : record.job.ranks;
+    return key_of(known, ranks) == key_of(record.job);
   });
   if (loaded == run.workloads.end())
-    loaded = run.workloads.insert(
-        loaded, stored_workload(stored.at("workload"), read_profile(), run.config.source));
-  std::string label = record.compressor;
+    loaded = run.workloads.insert(loaded, stored_workload(record.job, profile, run.config.source));
+  std::string label = record.set.compressor;
   std::ranges::replace(label, ' ', ',');
   const ChoiceConfig compressor = parse_compressor(label);
   if (std::ranges::count(loaded->cases->compressors, compressor) == 0)
     loaded->cases->compressors.push_back(compressor);
-  const auto [set, is_new] = loaded->stored.try_emplace({record.ranks, label_of(compressor)});
-  Profile& profile = set->second.profile;
-  if (is_new) profile = read_profile();
+  const auto [set, is_new] = loaded->stored.try_emplace({record.job.ranks, label_of(compressor)});
+  if (is_new) set->second.profile = profile;
   if (!profile.all_reduce || profile.compressor != compressor.id ||
       profile.grad_dtype != run.config.grad_dtype ||
       !std::ranges::equal(profile.tensors, loaded->tensor_bytes(), {}, &ProfileTensor::bytes) ||
-      std::ranges::count(run.config.ranks, record.ranks) == 0 ||
+      std::ranges::count(run.config.ranks, record.job.ranks) == 0 ||
       (is_new && config_entries(run.workloads).back() >= run.config.workloads.size()))
-    throw InputError(
-        "its cases do not fit its config and its profiles: give the file as the run wrote it");
-  set->second.plans.push_back(plan_to_repeat(record, stored, profile));
+    throw InputError(kCasesDoNotFit);
+  set->second.plans.push_back(plan_to_repeat(record, set->second.profile));
 }
 
 // Returns "" if there is none.
@@ -217,23 +205,23 @@ void check_sped_up_link(const RunConfig& config, const LoadedWorkload& job) {
 }
 
 StoredRun stored_run(const std::filesystem::path& file) {
-  json document = read_result_document(file);
-  if (document.value("simulated", false))
+  const Result result = read_result(file);
+  if (result.simulated)
     throw InputError("it is a simulation, expected the result of `mergewise run`");
   StoredRun run;
-  run.config = stored_config(document, file);
-  const json setup = document.value("setup", json::object());
+  run.config = stored_config(*result.config, file);
+  const json setup = result.setup->is_null() ? json::object() : *result.setup;
   run.ranks = setup.value("ranks", std::ranges::max(run.config.ranks));
   run.ranks_per_host = setup.value("ranks_per_host", std::vector<int>());
-  run.started = setup.value("repeats", document.at("started").get<std::string>());
-  for (json& stored : document.at("cases")) add_stored_case(stored, document.at("profiles"), run);
+  run.started = setup.value("repeats", result.started);
+  for (const CaseRecord& record : result.cases) add_stored_case(record, result, run);
   if (run.workloads.empty()) throw InputError("it has no cases: run its config instead");
   for (const LoadedWorkload& job : run.workloads) check_sped_up_link(run.config, job);
-  if (!document.value("complete", true))
+  if (!result.complete)
     run.notes.emplace_back(
         "the stored run is not complete, so only the cases that it planned are measured");
   const std::vector<std::size_t> entries = config_entries(run.workloads);
-  check_config_has_cases(document, entries, run);
+  check_config_has_cases(result, entries, run);
   // An incomplete run may never have begun some workloads and compressors. They are not measured
   // now either, so the new result must not name them.
   run.config.workloads.resize(std::ranges::max(entries) + 1);
@@ -254,12 +242,17 @@ StoredRun stored_run(const std::filesystem::path& file) {
 }  // namespace
 
 StoredRun load_stored_run(const std::filesystem::path& file) {
+  const auto damaged = [&](std::string_view why) {
+    return InputError(
+        fmt::format("cannot repeat {}: it is damaged ({}): give the file as the run wrote it",
+                    file.string(), why));
+  };
   try {
     return stored_run(file);
+  } catch (const DamagedResult& error) {
+    throw damaged(error.why());
   } catch (const json::exception& error) {
-    throw InputError(
-        fmt::format("cannot repeat {}: it is damaged ({}): give the file as the run wrote it",
-                    file.string(), excerpt(error.what(), 200)));
+    throw damaged(excerpt(error.what(), 200));
   } catch (const InputError& error) {
     throw InputError(fmt::format("cannot repeat {}: {}", file.string(), error.what()));
   }

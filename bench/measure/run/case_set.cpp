@@ -5,16 +5,12 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/simulated_compressor.hpp"
 #include "bench/result/case_labels.hpp"
-#include "bench/result/resume.hpp"
 
 #include <fmt/format.h>
 
 namespace mergewise {
 
-std::string id_of(const LoadedWorkload& job, int ranks, const ChoiceConfig& compressor) {
-  return set_id(job_id(job.workload.name, job.workload.batch, job.ratio, ranks),
-                label_of(compressor));
-}
+SetKey CaseSet::key() const { return {key_of(*job, ranks), label_of(compressor)}; }
 
 std::size_t CaseSet::plan_count() const {
   return strategies.size() + stored_plans.size() + commands.size();
@@ -49,13 +45,14 @@ CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
   return set;
 }
 
-std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<std::string>& finished) {
+std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<SetKey>& finished) {
   const RunConfig& config = settings.config;
   std::vector<CaseSet> sets;
   for (const int ranks : config.ranks) {
     for (const LoadedWorkload& job : settings.workloads) {
       for (const ChoiceConfig& compressor : compressors_of(config, job)) {
-        if (job.measures(ranks, compressor) && !finished.contains(id_of(job, ranks, compressor)))
+        const bool is_finished = finished.contains({key_of(job, ranks), label_of(compressor)});
+        if (job.measures(ranks, compressor) && !is_finished)
           sets.push_back(set_of(config, job, ranks, compressor));
       }
     }
@@ -70,10 +67,10 @@ bool only_waits(const RunConfig& config, const CaseSet& set) {
   return config.link && !is_gpu(config.device) && !works;
 }
 
-std::set<std::string> sets_of(const std::vector<CaseRecord>& records) {
-  std::set<std::string> ids;
-  for (const CaseRecord& record : records) ids.insert(set_id(record));
-  return ids;
+std::set<SetKey> sets_of(const std::vector<CaseRecord>& records) {
+  std::set<SetKey> keys;
+  for (const CaseRecord& record : records) keys.insert(set_key_of(record));
+  return keys;
 }
 
 std::string range_of(const RunConfig& config, const CaseSet& set) {

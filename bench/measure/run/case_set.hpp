@@ -33,6 +33,8 @@ struct CaseSet {
     return job->ratio && job->ratio->slowed ? std::optional(job->ratio->slowed->waits)
                                             : std::nullopt;
   }
+  /// Returns the key that its cases will have.
+  [[nodiscard]] SetKey key() const;
   /// Counts the plans of the strategies, of commands and of a repeated result.
   [[nodiscard]] std::size_t plan_count() const;
   /// Returns a set for each of these plans, which has only that one.
@@ -48,19 +50,15 @@ struct CaseSet {
 /// Returns the sets in the order in which they are measured, without the `finished` ones. They
 /// point into `settings`.
 [[nodiscard]] std::vector<CaseSet> list_sets(const RunSettings& settings,
-                                             const std::set<std::string>& finished = {});
+                                             const std::set<SetKey>& finished = {});
 
 /// Returns whether the set's layers, compressor and link all wait for given times on CPUs.
 [[nodiscard]] bool only_waits(const RunConfig& config, const CaseSet& set);
 
-/// Returns the ids of the sets that these records belong to, for list_sets().
-[[nodiscard]] std::set<std::string> sets_of(const std::vector<CaseRecord>& records);
+/// Returns the keys of the sets that these records belong to, for list_sets().
+[[nodiscard]] std::set<SetKey> sets_of(const std::vector<CaseRecord>& records);
 
 /// Returns the start of the set's names in profilers: "resnet50, batch 32".
 [[nodiscard]] std::string range_of(const RunConfig& config, const CaseSet& set);
-
-/// Returns the set_id() that the cases of this set will have.
-[[nodiscard]] std::string id_of(const LoadedWorkload& job, int ranks,
-                                const ChoiceConfig& compressor);
 
 }  // namespace mergewise

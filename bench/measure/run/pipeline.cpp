@@ -153,7 +153,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
       if (set == sets.begin() && !budget.limited()) announce_duration(testbed, preparer, sets);
     }
     if (preparer.needs_batch_search(*set)) {
-      const nlohmann::json fitted = preparer.search_batches(*set);
+      const std::vector<FittedJob> fitted = preparer.search_batches(*set);
       if (writer) writer->add_fitted_jobs(fitted);
       budget.searched(guess_needs(config, sets));
       if (!starts(false)) break;

@@ -11,13 +11,13 @@ namespace mergewise {
 
 /// Moves the cases that shall not be measured to `left_out`. `has_clock` says whether their
 /// predictions may be shown.
-using CaseChoice = std::function<void(PlannedSet& set, bool has_clock)>;
+using CaseSelector = std::function<void(PlannedSet& set, bool has_clock)>;
 
 struct PipelineOptions {
-  std::set<std::string> finished{};  ///< the sets of a resumed run
-  KeptFits fits{};                   ///< of a resumed run, or of the first launch
+  std::set<SetKey> finished{};  ///< the sets of a resumed run
+  KeptFits fits{};              ///< of a resumed run, or of the first launch
   /// It chooses by predictions, so no strategy searches on the ranks then. Empty keeps all cases.
-  CaseChoice choose{};
+  CaseSelector choose{};
   std::function<void()> after_set = [] {};  ///< All ranks call it together.
   TrainingFits training_fits{};             ///< Without it, no job is too large to train.
   /// It gets the number of unfinished cases, and the title of the set that is about to start.

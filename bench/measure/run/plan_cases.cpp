@@ -96,17 +96,11 @@ void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, StreamModels& model
 }  // namespace
 
 std::vector<std::string> PlannedSet::labels() const {
-  std::vector<CaseRecord> named;
-  for (const PlannedStrategy& strategy : strategies) {
-    CaseRecord& record = named.emplace_back();
-    record.strategy = strategy.strategy;
-    record.options = strategy.planned.options;
-    record.named_options = strategy.named_options;
-  }
-  std::vector<std::string> labels;
-  for (const CaseRow& row : rows_of(StepEvidence(named, false))) {
-    const auto& swept = strategies[labels.size()].swept;
-    labels.push_back(swept ? row.label + " " + swept->changes : row.label);
+  std::vector<CaseChoice> choices;
+  for (const PlannedStrategy& strategy : strategies) choices.push_back(strategy.choice());
+  std::vector<std::string> labels = labels_of(choices);
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    if (const auto& swept = strategies[i].swept) labels[i] += " " + swept->changes;
   }
   return labels;
 }

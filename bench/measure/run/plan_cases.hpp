@@ -33,6 +33,14 @@ struct PlannedStrategy {
   std::optional<OtherPlan> other_plan{};
   std::optional<SweptCase> swept{};
   CommunicationStream stream = CommunicationStream::kCommon;
+
+  [[nodiscard]] CaseChoice choice() const {
+    return {.strategy = strategy,
+            .options = planned.options,
+            .named_options = named_options,
+            .sweep = swept ? swept->changes : "",
+            .stream = stream};
+  }
 };
 
 struct SkippedStrategy {

@@ -9,6 +9,7 @@
 #include "bench/measure/cluster_check/stragglers.hpp"
 #include "bench/measure/run/stored_costs.hpp"
 #include "bench/plan/messages.hpp"
+#include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/drift.hpp"
@@ -34,18 +35,18 @@ constexpr double kEagerFactor = 1.5;
 
 void set_status(CaseRecord& record, const BenchmarkCaseResult& measured,
                 const BenchmarkResult& benchmark) {
-  record.verified = measured.verified;
+  record.timed.verified = measured.verified;
   if (!measured.failure.empty()) {
-    record.status = CaseStatus::kFailed;
-    record.reason = measured.failure;
+    record.outcome.status = CaseStatus::kFailed;
+    record.outcome.reason = measured.failure;
   } else if (measured.verified && !measured.samples_ns.empty() && !measured.stopped.empty() &&
              !benchmark.interrupted) {
-    record.status = CaseStatus::kOk;
+    record.outcome.status = CaseStatus::kOk;
   } else {
-    record.status = CaseStatus::kPartial;
-    record.reason = benchmark.interrupted     ? "stopped by a signal"
-                    : benchmark.out_of_budget ? "the budget ran out before it was measured"
-                                              : "still being measured";
+    record.outcome.status = CaseStatus::kPartial;
+    record.outcome.reason = benchmark.interrupted     ? "stopped by a signal"
+                            : benchmark.out_of_budget ? "the budget ran out before it was measured"
+                                                      : "still being measured";
   }
 }
 
@@ -55,9 +56,9 @@ void set_status(CaseRecord& record, const BenchmarkCaseResult& measured,
 std::optional<Nanoseconds> compute_slowdown(const RunSettings& settings, const CaseRecord& record,
                                             const std::vector<double>& balances) {
   if (!settings.real_compute || settings.config.graphs) return std::nullopt;
-  if (!record.breakdown || !record.compute_alone_ns) return std::nullopt;
+  if (!record.recorded.breakdown || !record.compute_alone_ns) return std::nullopt;
   const double balance = balances.empty() ? 1 : median(balances);
-  for (const auto& [label, time] : record.breakdown->labels_ns) {
+  for (const auto& [label, time] : record.recorded.breakdown->labels_ns) {
     if (label == "compute") return time / balance - *record.compute_alone_ns;
   }
   return std::nullopt;
@@ -67,9 +68,10 @@ std::optional<Nanoseconds> compute_slowdown(const RunSettings& settings, const C
 // It cannot exceed the cost of all communication.
 std::optional<Nanoseconds> overrun_cost(const CaseRecord& record,
                                         const BenchmarkCaseResult& measured) {
-  if (!record.summary || measured.overruns_ns.empty()) return std::nullopt;
-  return std::min(median(measured.overruns_ns),
-                  std::max(record.summary->median - record.compute_alone_ns.value_or(0), 0.0));
+  if (!record.timed.summary || measured.overruns_ns.empty()) return std::nullopt;
+  return std::min(
+      median(measured.overruns_ns),
+      std::max(record.timed.summary->median - record.compute_alone_ns.value_or(0), 0.0));
 }
 
 // A collective that takes twice as long beside the layers is nothing but work for their cores. One
@@ -86,43 +88,72 @@ bool sending_is_compute(const SetRecords& of) {
 }
 
 void set_flags(CaseRecord& record, bool cut_short) {
-  if (std::ranges::count(record.flags, kVirtualClockFlag) > 0) record.verified = false;
-  if (!record.clocks.throttled_by().empty()) record.flags.emplace_back("throttled");
-  if (cut_short) record.flags.emplace_back("search_cut_short");
-  if (record.other_plan) {
+  if (record.outcome.flags.has(Flag::kVirtualClock)) record.timed.verified = false;
+  if (!record.timed.clocks.throttled_by().empty()) record.outcome.flags.add(Flag::kThrottled);
+  if (cut_short) record.outcome.flags.add(Flag::kSearchCutShort);
+  if (record.planned.other_plan) {
     const auto [shorter, longer] =
-        std::minmax(*record.predicted_ns, record.other_plan->predicted_ns);
-    if (longer >= shorter * (1 + kMinDifference)) record.flags.emplace_back("plan_sensitive");
+        std::minmax(*record.predicted.step_ns, record.planned.other_plan->predicted_ns);
+    if (longer >= shorter * (1 + kMinDifference)) record.outcome.flags.add(Flag::kPlanSensitive);
   }
-  if (drifts(split_rounds(record.samples_ns, record.block, record.rounds)))
-    record.flags.emplace_back("drift");
-  if (record.compute && record.compute_alone_ns && !why_untimed(record.flags) &&
-      *record.compute_alone_ns * kEagerFactor < record.compute->eager_ns) {
-    record.flags.emplace_back(kFasterThanEagerFlag);
+  if (drifts(split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)))
+    record.outcome.flags.add(Flag::kDrift);
+  if (record.set.compute && record.compute_alone_ns && !why_untimed(record.outcome.flags) &&
+      *record.compute_alone_ns * kEagerFactor < record.set.compute->eager_ns) {
+    record.outcome.flags.add(Flag::kFasterThanEager);
   }
-  if (!record.summary) return;
-  if (record.summary->count < kFewSamples) record.flags.emplace_back("few_samples");
-  if (record.enqueue_ns > kHostBound * record.summary->median)
-    record.flags.emplace_back(kHostBoundFlag);
-  if (record.link && record.link->overrun_ns > kMachineBound * record.summary->median) {
-    record.flags.emplace_back("machine_bound");
+  if (!record.timed.summary) return;
+  if (record.timed.summary->count < kFewSamples) record.outcome.flags.add(Flag::kFewSamples);
+  if (record.recorded.enqueue_ns > kHostBound * record.timed.summary->median)
+    record.outcome.flags.add(Flag::kHostBound);
+  if (record.timed.link &&
+      record.timed.link->overrun_ns > kMachineBound * record.timed.summary->median) {
+    record.outcome.flags.add(Flag::kMachineBound);
   }
 }
 
+// What a rank sends in a step. Only the hierarchical exchange of int8 and int4 has the last two.
+struct SentBytes {
+  double per_message_byte = 0;
+  double uncompressed = 0;                        // within its host, on average
+  std::optional<double> host_per_message_byte{};  // what its host sends to other hosts
+
+  [[nodiscard]] double of_rank(double messages) const {
+    return per_message_byte * messages + uncompressed;
+  }
+};
+
 // With H senders of G ranks each, a rank sends H - 1 of the message's G H shares in each round. The
 // other ranks of its host each get a slice of its gradient, and later its H reduced shares.
-void count_two_rounds(CompressionRecord& record, const Topology& topology, int ranks) {
+SentBytes sent_in_two_rounds(const Topology& topology, int ranks, Bytes dense) {
   const auto each = static_cast<double>(topology.ranks_each());
   const double senders = ranks / each;
-  record.copies = (2 * (senders - 1) + (each - 1) * senders) / (each * senders);
-  if (!topology.hierarchical()) return;
-  record.uncompressed_sent_bytes = (each - 1) / each * static_cast<double>(record.dense_bytes);
-  record.host_copies = 2 * (senders - 1) / senders;
+  SentBytes sent{.per_message_byte = (2 * (senders - 1) + (each - 1) * senders) / (each * senders)};
+  if (!topology.hierarchical()) return sent;
+  sent.uncompressed = (each - 1) / each * static_cast<double>(dense);
+  sent.host_per_message_byte = 2 * (senders - 1) / senders;
+  return sent;
+}
+
+// The totals are those of all ranks. The kernels of int8 and int4 count no NaNs or infinities.
+void count(CompressionRecord& record, const CaseSet& set, const MessageTotals& totals,
+           const SentBytes& sent) {
+  if (set.spec.bits == 0 && !set.simulated_cost) {
+    record.nans = totals.nans;
+    record.infinities = totals.infinities;
+  }
+  if (totals.iterations == 0) return;
+  const double messages =
+      static_cast<double>(totals.bytes) / static_cast<double>(totals.iterations);
+  record.message_bytes = messages;
+  record.sent_bytes = sent.of_rank(messages);
+  if (sent.host_per_message_byte) record.host_sent_bytes = *sent.host_per_message_byte * messages;
 }
 
 // Returns nothing for uncompressed gradients.
 std::optional<CompressionRecord> compression_of(const SetRecords& of,
-                                                const PlannedStrategy& strategy) {
+                                                const PlannedStrategy& strategy,
+                                                const std::optional<MessageTotals>& measured) {
   const CaseSet& set = of.set.asked;
   const Profile& profile = of.set.costs.profile;
   if (set.compressor.id == "none") return std::nullopt;
@@ -146,21 +177,15 @@ std::optional<CompressionRecord> compression_of(const SetRecords& of,
     record.planned_compress_ns += cost.compress(dense);
     record.planned_decompress_ns += cost.decompress(dense);
   }
-  record.copies = bus_factor(model.collective(), ranks);
-  record.dense_copies = bus_factor(Collective::kAllReduce, ranks);
-  if (in_rounds) count_two_rounds(record, of.site.topology, ranks);
+  const SentBytes sent = in_rounds
+                             ? sent_in_two_rounds(of.site.topology, ranks, record.dense_bytes)
+                             : SentBytes{.per_message_byte = bus_factor(model.collective(), ranks)};
+  record.planned_sent_bytes = sent.of_rank(static_cast<double>(record.planned_bytes));
+  record.dense_sent_bytes =
+      bus_factor(Collective::kAllReduce, ranks) * static_cast<double>(record.dense_bytes);
+  if (measured) count(record, set, *measured, sent);
   record.error = strategy.error;
   return record;
-}
-
-// The totals are those of all ranks. The kernels of int8 and int4 count no NaNs or infinities.
-void count(CompressionRecord& record, const CaseSet& set, const MessageTotals& totals) {
-  if (set.spec.bits == 0 && !set.simulated_cost) {
-    record.nans = totals.nans;
-    record.infinities = totals.infinities;
-  }
-  if (totals.iterations == 0) return;
-  record.message_bytes = static_cast<double>(totals.bytes) / static_cast<double>(totals.iterations);
 }
 
 bool sweeps(const PlannedSet& set) {
@@ -170,65 +195,59 @@ bool sweeps(const PlannedSet& set) {
 
 // Costs were calibrated with the unchanged setting, and predict nothing about another.
 void set_swept(CaseRecord& record, const SweptCase& swept) {
-  record.sweep = swept.changes;
-  record.communicator = swept.communicator;
-  record.not_used = swept.not_used;
-  record.predicted = {};
-  record.predicted_ns.reset();
-  record.optimal_ns.reset();
-  record.bound_ns.reset();
-  record.probes.clear();
-  record.other_plan.reset();
+  record.timed.communicator = swept.communicator;
+  record.outcome.not_used = swept.not_used;
+  record.predicted = {.within_optimal = record.predicted.within_optimal};
+  record.planned.probes.clear();
+  record.planned.other_plan.reset();
 }
 
 // Returns a record with the fields that are known before anything is measured.
 CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy) {
   const CaseSet& set = of.set.asked;
-  CaseRecord record;
-  record.workload = set.job->workload.name;
-  record.batch = set.job->workload.batch;
-  record.ratio_fit = set.job->ratio;
-  record.grad_dtype = of.set.costs.profile.grad_dtype;
-  record.times = of.set.costs.times;
-  record.times_from = of.set.costs.times_from;
-  record.strategy = strategy.strategy;
-  record.options = strategy.planned.options;
-  record.named_options = strategy.named_options;
-  record.compressor = label_of(set.compressor);
-  record.compression = compression_of(of, strategy);
-  if (set.spec.bits != 0) record.topology = of.site.topology.name();
-  record.ranks = set.ranks;
-  record.stream = strategy.stream;
-  record.hosts = of.site.hosts;
-  record.compute = of.set.costs.compute;
-  record.communicator = of.site.communicator;
-  record.within_optimal = strategy.within_optimal;
-  record.flags = of.site.flags;
-  if (of.set.costs.too_large_to_train) record.flags.emplace_back(kTooLargeToTrainFlag);
+  const SetCosts& costs = of.set.costs;
+  CaseRecord record{.job = {.model = set.job->workload.name,
+                            .batch = set.job->workload.batch,
+                            .grad_dtype = costs.profile.grad_dtype,
+                            .times = costs.times,
+                            .times_from = costs.times_from,
+                            .ratio_fit = set.job->ratio,
+                            .ranks = set.ranks},
+                    .set = {.compressor = label_of(set.compressor),
+                            .profile = of.profile_key(),
+                            .topology = set.spec.bits != 0 ? of.site.topology.name() : "",
+                            .hosts = of.site.hosts,
+                            .compute = costs.compute},
+                    .choice = strategy.choice(),
+                    .outcome = {.flags = of.site.flags, .not_used = of.site.not_used},
+                    .planned = {.hash = fmt::format("{:016x}", strategy.hash),
+                                .probes = strategy.probes,
+                                .other_plan = strategy.other_plan},
+                    .predicted = {.optimal_ns = strategy.planned.optimal_ns,
+                                  .within_optimal = strategy.within_optimal,
+                                  .bound_ns = strategy.planned.bound_ns},
+                    .timed = {.communicator = of.site.communicator}};
+  if (costs.too_large_to_train) record.outcome.flags.add(Flag::kTooLargeToTrain);
   record.set_plan(strategy.planned.plan);
-  record.plan_hash = fmt::format("{:016x}", strategy.hash);
-  record.profile = of.profile_key();
-  record.predicted = strategy.planned.timeline;
-  record.predicted_ns = strategy.planned.timeline.iteration_ns;
-  record.optimal_ns = strategy.planned.optimal_ns;
-  record.bound_ns = strategy.planned.bound_ns;
-  record.probes = strategy.probes;
-  record.other_plan = strategy.other_plan;
-  record.not_used = of.site.not_used;
-  if (sweeps(of.set)) record.sweep = kUnswept;
-  if (strategy.swept) set_swept(record, *strategy.swept);
+  record.predicted.set_timeline(strategy.planned.timeline);
+  if (strategy.swept) {
+    set_swept(record, *strategy.swept);
+  } else if (sweeps(of.set)) {
+    record.choice.sweep = kUnswept;
+  }
   return record;
 }
 
 CaseRecord skipped_record(const SetRecords& of, const SkippedStrategy& left_out) {
   CaseRecord record = planned_record(of, left_out.strategy);
-  if (record.plan.groups.empty()) {  // A strategy that rejects the compressor has no plan.
-    record.plan_hash.clear();
-    record.predicted_ns.reset();
-    record.compression.reset();
+  if (record.planned.plan.groups.empty()) {  // A strategy that rejects the compressor has no plan.
+    record.planned.hash.clear();
+    record.predicted.step_ns.reset();
+  } else {
+    record.timed.compression = compression_of(of, left_out.strategy, std::nullopt);
   }
-  record.status = left_out.failed ? CaseStatus::kFailed : CaseStatus::kSkipped;
-  record.reason = left_out.reason;
+  record.outcome.status = left_out.failed ? CaseStatus::kFailed : CaseStatus::kSkipped;
+  record.outcome.reason = left_out.reason;
   return record;
 }
 
@@ -246,51 +265,54 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
   const BenchmarkCaseResult& measured = benchmark.cases[index];
   CaseRecord record = planned_record(of, strategy);
   set_status(record, measured, benchmark);
-  if (!record.compression && record.status != CaseStatus::kFailed)
-    record.sent_bytes = uncompressed_bytes_sent(of, record.plan);
-  record.warmup_ns = measured.warmup_ns;
-  record.samples_ns = measured.samples_ns;
-  record.rounds = measured.rounds;
-  record.stopped = measured.stopped;
-  record.block = static_cast<std::size_t>(config.iterations.block);
+  record.timed.compression = compression_of(of, strategy, measured.messages);
+  if (!record.timed.compression && record.outcome.status != CaseStatus::kFailed)
+    record.planned.sent_bytes = uncompressed_bytes_sent(of, record.planned.plan);
+  record.timed.warmup_ns = measured.warmup_ns;
+  record.timed.samples_ns = measured.samples_ns;
+  record.timed.rounds = measured.rounds;
+  record.timed.stopped = measured.stopped;
+  record.timed.block = static_cast<std::size_t>(config.iterations.block);
   if (!measured.samples_ns.empty())
-    record.summary = summarize(measured.samples_ns, record.block, config.seed);
+    record.timed.summary = summarize(measured.samples_ns, record.timed.block, config.seed);
   if (!benchmark.compute_alone_ns.empty()) {
     record.compute_alone_ns = median(benchmark.compute_alone_ns);
   }
-  if (record.compression && measured.messages)
-    count(*record.compression, of.set.asked, *measured.messages);
-  record.breakdown = measured.breakdown;
+
+  record.recorded.breakdown = measured.breakdown;
   // Cases with the same plan share one recording.
   const auto& stamps = measured.stamps.empty() && measured.breakdown
                            ? benchmark.cases[measured.same_plan_as.value_or(index)].stamps
                            : measured.stamps;
-  if (!stamps.empty() && !sends_nothing(record.flags)) {
-    record.collectives_ns = collectives_time(stamps);
-    if (of.set.asked.waits() && !config.link) record.slowed_by_ns = slowed_time(stamps);
+  if (!stamps.empty() && !sends_nothing(record.outcome.flags)) {
+    record.recorded.collectives_ns = collectives_time(stamps);
+    if (of.set.asked.waits() && !config.link) record.recorded.slowed_by_ns = slowed_time(stamps);
   }
-  record.launches = measured.launches;
-  record.enqueue_ns = measured.enqueue_ns;
-  record.account = measured.account;
-  if (!of.settings.real_compute && record.account) record.account->tax_ns.reset();
-  record.tax_ns = compute_slowdown(of.settings, record, benchmark.compute_balances);
+  record.recorded.graph_times = measured.launches;
+  record.recorded.enqueue_ns = measured.enqueue_ns;
+  record.recorded.device_records = measured.account;
+  if (!of.settings.real_compute && record.recorded.device_records)
+    record.recorded.device_records->tax_ns.reset();
+  record.recorded.compute_slowdown_ns =
+      compute_slowdown(of.settings, record, benchmark.compute_balances);
   if (config.link) {
     LinkModel link{config.link->a_us, config.link->gbps};
     if (const auto waits = of.set.asked.waits()) link = link.slowed(*waits);
-    record.link = LinkRecord{link.a_us,
-                             link.gbps,
-                             of.settings.costed_ranks(record.ranks),
-                             measured.link.collectives,
-                             measured.link.overran,
-                             overrun_cost(record, measured)};
+    record.timed.link = LinkRecord{link.a_us,
+                                   link.gbps,
+                                   of.settings.costed_ranks(record.job.ranks),
+                                   measured.link.collectives,
+                                   measured.link.overran,
+                                   overrun_cost(record, measured)};
   }
-  std::copy_if(measured.spans.begin(), measured.spans.end(), std::back_inserter(record.spans),
+  std::copy_if(measured.spans.begin(), measured.spans.end(),
+               std::back_inserter(record.recorded.spans),
                [](const MeasuredSpan& span) { return span.rank == 0; });
-  record.clocks = clocks;
+  record.timed.clocks = clocks;
   set_flags(record, strategy.cut_short);
-  const bool has_share = !sends_nothing(record.flags) && !why_untimed(record.flags);
+  const bool has_share = !sends_nothing(record.outcome.flags) && !why_untimed(record.outcome.flags);
   if (has_share && !measured.has_typical_timeline)
-    record.flags.emplace_back(kUntypicalTimelineFlag);
+    record.outcome.flags.add(Flag::kUntypicalTimeline);
   return record;
 }
 
@@ -298,18 +320,18 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
 // different times, so a single disturbance does not decide.
 void add_slow_hosts(std::vector<CaseRecord>& records, const Site& site,
                     const BenchmarkResult& benchmark) {
-  for (CaseRecord& record : records) record.findings = site.neighbours.findings;
+  for (CaseRecord& record : records) record.set.findings = site.neighbours.findings;
   if (why_untimed(site.flags) || records.empty()) return;
   std::vector<const std::vector<RankStamps>*> stamps;
   for (const BenchmarkCaseResult& measured : benchmark.cases) stamps.push_back(&measured.stamps);
-  const bool oversubscribed = std::ranges::count(site.flags, "oversubscribed") > 0;
+  const bool oversubscribed = site.flags.has(Flag::kOversubscribed);
   std::vector<Finding> findings = find_stragglers(stamps, site.host_list, oversubscribed);
   for (std::size_t i = 0; i < records.size(); ++i) {
     const std::size_t recorded =
         stamps[i]->empty() ? benchmark.cases[i].same_plan_as.value_or(i) : i;
-    records[i].arrivals = arrivals_of(*stamps[recorded]);
-    records[i].neighbours = site.neighbours.links;
-    records[i].findings.insert(records[i].findings.end(), findings.begin(), findings.end());
+    records[i].recorded.arrivals = arrivals_of(*stamps[recorded]);
+    records[i].set.neighbours = site.neighbours.links;
+    records[i].set.findings.insert(records[i].set.findings.end(), findings.begin(), findings.end());
   }
 }
 
@@ -337,8 +359,8 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
   const RatioTerms terms = ratio_terms(set.costs.profile, fit && fit->of_compressed());
   const bool is_compute = sending_is_compute(*this);
   for (CaseRecord& record : records) {
-    record.set_ratio(terms);
-    if (is_compute) record.flags.emplace_back(kSendingComputesFlag);
+    record.set.set_ratio(terms);
+    if (is_compute) record.outcome.flags.add(Flag::kSendingIsCompute);
   }
   check_stored_costs(*this, records);
   return records;
@@ -362,13 +384,11 @@ std::vector<TraceCase> SetRecords::traces(const BenchmarkResult& benchmark) cons
 }
 
 std::vector<std::string> SetRecords::order(const BenchmarkResult& benchmark) const {
+  std::vector<std::string> names;
+  for (const PlannedStrategy& strategy : set.strategies)
+    names.push_back(block_name(planned_record(*this, strategy)));
   std::vector<std::string> order;
-  for (const std::size_t i : benchmark.order) {
-    const PlannedStrategy& strategy = set.strategies[i];
-    order.push_back(fmt::format("{}/{}/{}/{}", set.asked.job->workload.name, strategy.strategy,
-                                label_of(set.asked.compressor), set.asked.ranks));
-    if (sweeps(set)) order.back() += "/" + (strategy.swept ? strategy.swept->changes : kUnswept);
-  }
+  for (const std::size_t i : benchmark.order) order.push_back(names[i]);
   return order;
 }
 

@@ -14,7 +14,7 @@ namespace mergewise {
 struct Site {
   std::vector<std::string> hosts{};  ///< host names by rank
   HostList host_list{};
-  std::vector<std::string> flags{};  ///< result flags that apply to every case
+  Flags flags{};  ///< result flags that apply to every case
   LinkSurvey neighbours{};
   Topology topology{};         ///< of int8 and int4
   std::string communicator{};  ///< its description; "" on ranks that take no part

@@ -6,7 +6,6 @@
 #include "bench/distributed/net/host_name.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
-#include "bench/verdict/conclusion_json.hpp"
 #include "bench/verdict/decide.hpp"
 
 #include <nlohmann/json.hpp>
@@ -65,12 +64,6 @@ void ResultWriter::write_and_schedule_next() {
   }
 }
 
-void ResultWriter::conclude() {
-  result_.verdict = decide_verdict(result_.cases);
-  has_verdict_ = true;
-  *result_.conclusion = conclusion_json(result_.cases, result_.verdict);
-}
-
 std::string ResultWriter::saved_files_message() const {
   if (current_ && has_measurements(result_.cases))
     return "what was measured is in " + file("result").string();
@@ -100,9 +93,9 @@ std::string ResultWriter::files_text() const {
   return text;
 }
 
-void ResultWriter::add_fitted_jobs(const nlohmann::json& jobs) {
+void ResultWriter::add_fitted_jobs(const std::vector<FittedJob>& jobs) {
   const std::scoped_lock lock(mutex_);
-  for (const nlohmann::json& job : jobs) result_.fitted_jobs->push_back(job);
+  result_.fitted_jobs.insert(result_.fitted_jobs.end(), jobs.begin(), jobs.end());
 }
 
 void ResultWriter::start_set(const SetRecords& set) {
@@ -119,9 +112,9 @@ void ResultWriter::update_set(const SetRecords& set, const BenchmarkResult& so_f
   // The cases are saved as partial. If the process were killed now, --resume would otherwise take
   // their set for finished.
   for (CaseRecord& record : partial_) {
-    if (record.status != CaseStatus::kOk) continue;
-    record.status = CaseStatus::kPartial;
-    record.reason = "still being measured";
+    if (record.outcome.status != CaseStatus::kOk) continue;
+    record.outcome.status = CaseStatus::kPartial;
+    record.outcome.reason = "still being measured";
   }
   if (!has_measurements(partial_)) return;
   const Nanoseconds timeout = set.settings.config.deadline_ns;
@@ -134,14 +127,14 @@ void ResultWriter::update_set(const SetRecords& set, const BenchmarkResult& so_f
     throw BackendError("its disk has taken no result for " + human_time(timeout));
 }
 
-void ResultWriter::resume(std::vector<std::string> set_order) {
+void ResultWriter::resume(std::vector<SetKey> set_order) {
   const std::scoped_lock lock(mutex_);
   set_order_ = std::move(set_order);
   const std::filesystem::path directory = file("result").parent_path();
   if (std::filesystem::exists(directory / "result.json"))
     resume_from(result_, directory / "result.json");
   if (result_.cases.empty()) return;
-  conclude();
+  has_verdict_ = false;
   *earlier_events_ = read_chrome_events(directory / "trace.json");
   write();
 }
@@ -158,7 +151,9 @@ void ResultWriter::set_setup(nlohmann::json setup) {
 
 void ResultWriter::set_environment(nlohmann::json environment) {
   const std::scoped_lock lock(mutex_);
-  *result_.environment = std::move(environment);
+  JsonMember& of_this_start =
+      result_.resumed.empty() ? result_.environment : result_.resumed.back().environment;
+  *of_this_start = std::move(environment);
 }
 
 void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
@@ -169,7 +164,7 @@ void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
   std::ranges::move(set.order(samples.benchmark), std::back_inserter(result_.order));
   diagnose_cases(std::span(result_.cases).last(cases.size()), result_.profiles, false);
   if (!set_order_.empty()) sort_sets(result_.cases, set_order_);
-  conclude();
+  has_verdict_ = false;
   partial_.clear();
   trace_.clear();
   write_and_schedule_next();
@@ -178,6 +173,7 @@ void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
 void ResultWriter::complete(const Advisor& advisor, bool all_started) {
   const std::scoped_lock lock(mutex_);
   result_.complete = all_started && count_partial(result_.cases) == 0;
+  if (result_.complete) result_.fitted_jobs.clear();
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
   advisor_ = advisor;
@@ -190,9 +186,11 @@ std::string ResultWriter::abandon(const std::string& reason) {
   if (!lock.owns_lock())
     return "the latest samples could not be saved, since the disk does not answer";
   for (CaseRecord& record : partial_) {
-    if (record.status == CaseStatus::kFailed || record.status == CaseStatus::kSkipped) continue;
-    record.status = CaseStatus::kPartial;
-    record.reason = reason;
+    if (record.outcome.status == CaseStatus::kFailed ||
+        record.outcome.status == CaseStatus::kSkipped)
+      continue;
+    record.outcome.status = CaseStatus::kPartial;
+    record.outcome.reason = reason;
   }
   result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
   if (!partial_.empty()) has_verdict_ = false;

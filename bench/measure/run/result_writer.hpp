@@ -23,15 +23,15 @@ class ResultWriter {
   ResultWriter(std::filesystem::path directory, Result base);
 
   /// Loads the finished case sets and the trace of an earlier run, if the directory has a
-  /// result.json. Throws InputError if that run cannot be resumed. `set_order` has the ids of all
+  /// result.json. Throws InputError if that run cannot be resumed. `set_order` has the keys of all
   /// sets, so that one which is measured again returns to its place.
-  void resume(std::vector<std::string> set_order);
+  void resume(std::vector<SetKey> set_order);
   void set_setup(nlohmann::json setup);
   void set_config(nlohmann::json config);
-  /// Replaces the environment record with a more complete one.
+  /// Replaces the environment of this start with a more complete record.
   void set_environment(nlohmann::json environment);
   /// Keeps the batches of a search, so that a resumed run need not repeat it.
-  void add_fitted_jobs(const nlohmann::json& jobs);
+  void add_fitted_jobs(const std::vector<FittedJob>& jobs);
   /// Adds the set's profile and calibrations.
   void start_set(const SetRecords& set);
   /// Replaces the records of the set in progress. They are saved in case this process is killed,
@@ -64,8 +64,7 @@ class ResultWriter {
  private:
   void write();
   void write_and_schedule_next();
-  // Decides the verdict and the conclusion on the finished cases.
-  void conclude();
+
   [[nodiscard]] std::string saved_files_message() const;
 
   ResultDirectory directory_;
@@ -81,7 +80,7 @@ class ResultWriter {
   mutable std::timed_mutex mutex_;
   Result result_;
   std::vector<CaseRecord> partial_;
-  std::vector<std::string> set_order_;  // only in a resumed run
+  std::vector<SetKey> set_order_;  // only in a resumed run
   std::vector<TraceCase> traces_;
   JsonMember earlier_events_;  // the trace events of the resumed run
 };

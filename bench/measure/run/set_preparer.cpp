@@ -26,7 +26,7 @@ bool SetPreparer::needs_batch_search(const CaseSet& set) {
   return costs_.ratio_jobs().needs_search(*set.job);
 }
 
-nlohmann::json SetPreparer::search_batches(const CaseSet& set) {
+std::vector<FittedJob> SetPreparer::search_batches(const CaseSet& set) {
   return costs_.ratio_jobs().search(*set.job);
 }
 

@@ -24,9 +24,9 @@ class SetPreparer {
   void connect(int ranks, std::vector<CaseSet>& sets, const KeptFits& kept = {});
 
   /// Returns whether the set's batch is still to be found. search_batches() finds those of all jobs
-  /// of its model, and returns them as `fitted_jobs`. No replay may exist meanwhile.
+  /// of its model, and returns them. No replay may exist meanwhile.
   [[nodiscard]] bool needs_batch_search(const CaseSet& set);
-  nlohmann::json search_batches(const CaseSet& set);
+  std::vector<FittedJob> search_batches(const CaseSet& set);
 
   /// Returns false if the set's ratio is out of reach, or if its compressor cannot send.
   [[nodiscard]] bool can_run(const CaseSet& set);

@@ -14,9 +14,10 @@ namespace {
 const CaseRecord* with_fewest_buckets(std::span<const CaseRecord> records) {
   const CaseRecord* fewest = nullptr;
   for (const CaseRecord& record : records) {
-    const bool is_usable =
-        record.collectives_ns && record.predicted_ns && record.predicted.comm_busy_ns > 0;
-    if (is_usable && (fewest == nullptr || record.plan.groups.size() < fewest->plan.groups.size()))
+    const bool is_usable = record.recorded.collectives_ns && record.predicted.step_ns &&
+                           record.predicted.parts.busy_ns > 0;
+    if (is_usable && (fewest == nullptr ||
+                      record.planned.plan.groups.size() < fewest->planned.plan.groups.size()))
       fewest = &record;
   }
   return fewest;
@@ -35,7 +36,7 @@ std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const Case
   const CaseSet& set = of.set.asked;
   const bool of_compressed = set.job->ratio && set.job->ratio->of_compressed();
   const bool sends_that_message = set.compressor.id == "none" || of_compressed;
-  if (const auto& emulated = records.front().link; emulated && !sends_that_message) {
+  if (const auto& emulated = records.front().timed.link; emulated && !sends_that_message) {
     Profile nominal = of.set.costs.profile;
     const RunConfig::Link link{.a_us = emulated->a_us, .gbps = emulated->gbps};
     nominal.all_reduce = nominal_costs(link, emulated->ranks).all_reduce;
@@ -45,8 +46,8 @@ std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const Case
   }
   const CaseRecord* const measured = with_fewest_buckets(records);
   if (measured == nullptr) return 1;
-  const Nanoseconds stored = measured->predicted.comm_busy_ns;
-  const Nanoseconds actual = measured->collectives_ns.value();
+  const Nanoseconds stored = measured->predicted.parts.busy_ns;
+  const Nanoseconds actual = measured->recorded.collectives_ns.value();
   if (is_same(stored, actual)) return 1;
   return sends_that_message ? std::optional(actual / stored) : std::nullopt;
 }
@@ -55,15 +56,16 @@ std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const Case
 
 void check_stored_costs(const SetRecords& of, std::span<CaseRecord> records) {
   if (!of.set.costs.calibrations.empty() || records.empty()) return;
-  const bool has_ratio = records.front().comm_ratio.has_value();
+  const bool has_ratio = records.front().set.comm_ratio.has_value();
   const std::optional<double> factor = has_ratio ? factor_of_ratio(of, records) : std::nullopt;
   for (CaseRecord& record : records) {
-    if (missed_link_cost(record)) record.flags.emplace_back(kOtherLinkCostsFlag);
+    if (missed_link_cost(record)) record.outcome.flags.add(Flag::kOtherLinkCosts);
     if (missed_compressor_cost(record, of.set.costs.profile, of.settings.copies_buckets))
-      record.flags.emplace_back(kOtherCompressorCostsFlag);
+      record.outcome.flags.add(Flag::kOtherCompressorCosts);
     if (factor == 1) continue;
-    record.comm_ratio = factor ? std::optional(*factor * record.comm_ratio.value()) : std::nullopt;
-    record.collective_latency_ns.reset();  // It is the profile's too.
+    record.set.comm_ratio =
+        factor ? std::optional(*factor * record.set.comm_ratio.value()) : std::nullopt;
+    record.set.collective_latency_ns.reset();  // It is the profile's too.
   }
 }
 

@@ -97,11 +97,11 @@ void Testbed::connect(int ranks, Nanoseconds time_ns) {
   group.connection = connection(gpu_options(config).nccl);
   if (settings.on_gpus()) group.refused = refused_collectives(control, group.communicator());
   site_ = {control.chosen_hosts(), list_hosts(control, ranks), group.connection.flags};
-  if (link) site_.flags.emplace_back("link_emulated");
+  if (link) site_.flags.add(Flag::kLinkEmulated);
   // An emulated link always has one host, and its own flag says that no network was measured.
-  if (!link && ranks > 1 && control.chosen_share_a_host()) site_.flags.emplace_back("one_host");
-  if (group.ranks == 1) site_.flags.emplace_back(kOneRankFlag);
-  if (oversubscribed(ranks)) site_.flags.emplace_back("oversubscribed");
+  if (!link && ranks > 1 && control.chosen_share_a_host()) site_.flags.add(Flag::kOneHost);
+  if (group.ranks == 1) site_.flags.add(Flag::kOneRank);
+  if (oversubscribed(ranks)) site_.flags.add(Flag::kOversubscribed);
   site_.neighbours = survey_neighbours(control, backend, network_, site_.host_list,
                                        group.connection, time_ns, stop_requested);
   for (const RunConfig::Nccl& nccl : config.nccl_sweep)

@@ -4,8 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/result/facts.hpp"
-#include "bench/result/result_reader.hpp"
-#include "bench/result/resume.hpp"
+#include "bench/result/result_json.hpp"
 #include "bench/runtime/backend/machines.hpp"
 
 #include <nlohmann/json.hpp>
@@ -29,13 +28,12 @@ void record_setup(ControlPlane& control, const Backend& backend, const SessionOp
 }
 
 ResumeState resume(const RunSettings& settings, ControlPlane& control, ResultWriter* writer) {
+  std::vector<SetKey> order;
+  for (const CaseSet& set : list_sets(settings)) order.push_back(set.key());
   ResumeState found;
   try {
     if (writer != nullptr) {
-      std::vector<std::string> order;
-      for (const CaseSet& set : list_sets(settings, {}))
-        order.push_back(id_of(*set.job, set.ranks, set.compressor));
-      writer->resume(std::move(order));
+      writer->resume(order);
       const Result result = writer->snapshot();
       found.finished = sets_of(result.cases);
       std::fprintf(stderr, "resuming after %zu finished cases\n", result.cases.size());
@@ -44,22 +42,23 @@ ResumeState resume(const RunSettings& settings, ControlPlane& control, ResultWri
     found.error = error.what();
   }
   found.error = control.broadcast(found.error);
-  nlohmann::json::parse(control.broadcast(nlohmann::json(found.finished).dump()))
-      .get_to(found.finished);
+  std::string marks;  // All ranks list the same sets.
+  for (const SetKey& key : order) marks += found.finished.contains(key) ? 'x' : '-';
+  marks = control.broadcast(marks);
+  for (std::size_t i = 0; i < order.size(); ++i) {
+    if (marks.at(i) == 'x') found.finished.insert(order[i]);
+  }
   return found;
 }
 
 KeptFits earlier_fits(ControlPlane& control, const ResultWriter* writer,
                       const SessionOptions& options) {
-  nlohmann::json earlier{{"cases", nlohmann::json::array()}};
-  if (writer != nullptr && !options.first_result.empty()) {
-    earlier = read_result_document(options.first_result);
-  } else if (writer != nullptr) {
-    const Result resumed = writer->snapshot();
-    if (!resumed.earlier->is_null()) earlier = *resumed.earlier;
-    if (!resumed.fitted_jobs->is_null()) earlier["fitted_jobs"] = *resumed.fitted_jobs;
-  }
-  return kept_fits(nlohmann::json::parse(control.broadcast(fitted_jobs_of(earlier).dump())));
+  std::vector<FittedJob> jobs;
+  if (writer != nullptr)
+    jobs = fitted_jobs_of(options.first_result.empty() ? writer->snapshot()
+                                                       : read_result(options.first_result));
+  return kept_fits(
+      fitted_jobs_from(nlohmann::json::parse(control.broadcast(to_json(jobs).dump()))));
 }
 
 }  // namespace mergewise

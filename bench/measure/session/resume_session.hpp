@@ -20,8 +20,8 @@ void record_setup(ControlPlane& control, const Backend& backend, const SessionOp
                   ResultWriter* writer);
 
 struct ResumeState {
-  std::set<std::string> finished;  ///< the ids of the finished case sets
-  std::string error;               ///< why the run cannot be resumed, or ""
+  std::set<SetKey> finished;
+  std::string error;  ///< why the run cannot be resumed, or ""
 };
 /// Loads the earlier result on rank 0, and broadcasts the outcome to all ranks.
 [[nodiscard]] ResumeState resume(const RunSettings& settings, ControlPlane& control,

@@ -43,12 +43,12 @@ std::unique_ptr<ResultWriter> start_result(const RunConfig& config, const Backen
 }
 
 std::string table_output(const Result& result, const ResultWriter& writer,
-                         const RunSettings& settings, const SessionOptions& options) {
+                         const SessionOptions& options) {
   const std::filesystem::path file = writer.file("result");
   Screen screen = result_screen(result);
   screen.paths.files = writer.files_text();
   if (options.verbose) {
-    const std::string costs = costs_text(settings.config, settings.workloads, result, file);
+    const std::string costs = costs_text(result, file);
     return screen_text(screen, result_details(result, options.advisor.text(result, file), costs));
   }
   screen.advice = options.advisor.for_screen(result);
@@ -56,8 +56,7 @@ std::string table_output(const Result& result, const ResultWriter& writer,
   return screen_text(screen);
 }
 
-ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
-                  const SessionOptions& options) {
+ExitCode conclude(const ResultWriter& writer, const SessionOptions& options) {
   const Result result = writer.snapshot();
   const bool is_pooled_later = options.is_one_of_launches && result.complete &&
                                has_measurements(result.cases) && writer.last_error().empty();
@@ -68,7 +67,7 @@ ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
                case_rows(result.cases, result.verdict, options.format));
     fmt::print(stderr, "{}", writer.files_text());
   } else if (!is_pooled_later || options.verbose) {
-    fmt::print("{}", table_output(result, writer, settings, options));
+    fmt::print("{}", table_output(result, writer, options));
   }
   writer.check_saved();
   if (result.complete && all_jobs_skipped(result.cases)) {
@@ -76,8 +75,8 @@ ExitCode conclude(const ResultWriter& writer, const RunSettings& settings,
                                         options.remedy_for_skipped(result.cases)));
   }
   if (result.complete && all_fine(result.cases) && !has_measurements(result.cases)) {
-    throw UnsupportedError(
-        fmt::format("{}: no case could be measured: {}", result.name, result.cases.front().reason));
+    throw UnsupportedError(fmt::format("{}: no case could be measured: {}", result.name,
+                                       result.cases.front().outcome.reason));
   }
   return result.complete ? exit_code_of(result.cases) : ExitCode::kRunFailed;
 }
@@ -138,11 +137,9 @@ ResumeState start_or_resume(const RunSettings& settings, ControlPlane& control, 
 }
 
 // Returns nothing if standard output cannot be written.
-std::optional<ExitCode> print_conclusion(ResultWriter& writer, const RunSettings& settings,
-                                         const SessionOptions& options) {
+std::optional<ExitCode> print_conclusion(ResultWriter& writer, const SessionOptions& options) {
   try {
-    const ExitCode code =
-        options.conclude ? options.conclude(writer) : conclude(writer, settings, options);
+    const ExitCode code = options.conclude ? options.conclude(writer) : conclude(writer, options);
     if (std::fflush(standard_output()) == 0) return code;
   } catch (const std::system_error&) {
     if (std::ferror(standard_output()) == 0) throw;
@@ -204,7 +201,7 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
   });
   if (!writer && !last_error.empty() && !options.local_launch) throw BackendError(last_error);
   if (!writer) return last_error.empty() ? ExitCode::kOk : ExitCode::kRunFailed;
-  if (const auto code = print_conclusion(*writer, settings, options)) {
+  if (const auto code = print_conclusion(*writer, options)) {
     session.disconnect();
     warn_if_incomplete(writer->snapshot(), config, shortfall, is_resumable);
     if (options.afterwards && writer->saved())

@@ -22,7 +22,7 @@ struct SessionOptions {
   std::string format = "table";  ///< what rank 0 prints at the end
   /// mergewise started the ranks itself, so only one of them prints a failure.
   bool local_launch = false;
-  CaseChoice choose{};
+  CaseSelector choose{};
   Conclusion conclude{};  ///< replaces the default output
   /// Rank 0 calls this last, after the other ranks have disconnected, with the result file and
   /// `format`.

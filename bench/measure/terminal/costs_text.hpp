@@ -3,19 +3,15 @@
 // and how to measure the same plans again.
 #pragma once
 
-#include "bench/config/run_config.hpp"
-#include "bench/loaders/load_workloads.hpp"
 #include "bench/result/result.hpp"
 
+#include <filesystem>
 #include <string>
-#include <vector>
 
 namespace mergewise {
 
-/// Returns complete lines, or "" if nothing was sent or the times are meaningless. `workloads` are
-/// the config's workloads, in order. `file` is where the result is saved.
-[[nodiscard]] std::string costs_text(const RunConfig& config,
-                                     const std::vector<LoadedWorkload>& workloads,
-                                     const Result& result, const std::filesystem::path& file);
+/// Returns complete lines, or "" if nothing was sent or the times are meaningless. `file` is where
+/// the result is saved.
+[[nodiscard]] std::string costs_text(const Result& result, const std::filesystem::path& file);
 
 }  // namespace mergewise

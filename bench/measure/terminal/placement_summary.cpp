@@ -14,9 +14,9 @@ std::string placement_summary(const std::vector<CaseRecord>& cases) {
   std::string text;
   std::set<std::vector<std::string>> seen;
   for (const CaseRecord& record : cases) {
-    if (record.hosts.empty() || !seen.insert(record.hosts).second) continue;
+    if (record.set.hosts.empty() || !seen.insert(record.set.hosts).second) continue;
     text += fmt::format("{:8}{} on {}\n", text.empty() ? "Hosts:" : "",
-                        counted(record.ranks, "rank"), hosts_text(record.hosts));
+                        counted(record.job.ranks, "rank"), hosts_text(record.set.hosts));
   }
   return text;
 }

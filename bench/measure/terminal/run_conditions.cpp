@@ -21,29 +21,31 @@
 namespace mergewise {
 namespace {
 
-bool is_slowed(const CaseRecord& record) { return record.ratio_fit && record.ratio_fit->slowed; }
+bool is_slowed(const CaseRecord& record) {
+  return record.job.ratio_fit && record.job.ratio_fit->slowed;
+}
 
 std::string link_phrase(const std::vector<CaseRecord>& cases) {
-  const auto all_have = [&](std::initializer_list<const char*> flags) {
-    return std::ranges::all_of(cases, [&](const CaseRecord& record) {
-      return std::ranges::find_first_of(record.flags, flags) != record.flags.end();
-    });
+  const auto all_have = [&](std::initializer_list<Flag> flags) {
+    return std::ranges::all_of(
+        cases, [&](const CaseRecord& record) { return record.outcome.flags.has_any(flags); });
   };
-  if (all_have({kOneRankFlag})) return "none, since one rank sends nothing";
+  if (all_have({Flag::kOneRank})) return "none, since one rank sends nothing";
   const auto slowed = std::ranges::count_if(cases, is_slowed);
   const bool sped_up = std::ranges::any_of(cases, [](const CaseRecord& record) {
-    return is_slowed(record) && record.ratio_fit->slowed->factor < 1;
+    return is_slowed(record) && record.job.ratio_fit->slowed->factor < 1;
   });
   std::string remark = slowed == 0 ? "" : ", and slowed";
   if (sped_up) remark = ", at a rate that follows the batch";
   if (slowed > 0 && slowed < std::ssize(cases)) remark += " in some jobs";
   for (const CaseRecord& record : cases) {
-    if (!record.link || is_slowed(record)) continue;
-    return fmt::format("emulated ({:.6g} Gbit/s, {} of latency){}", record.link->gbps,
-                       human_time(record.link->a_us * 1e3), remark);
+    if (!record.timed.link || is_slowed(record)) continue;
+    return fmt::format("emulated ({:.6g} Gbit/s, {} of latency){}", record.timed.link->gbps,
+                       human_time(record.timed.link->a_us * 1e3), remark);
   }
-  if (all_have({kOneRankFlag, "link_emulated"})) return "emulated" + remark;
-  return (all_have({kOneRankFlag, "one_host"}) ? "real, within one host" : "real, between hosts") +
+  if (all_have({Flag::kOneRank, Flag::kLinkEmulated})) return "emulated" + remark;
+  return (all_have({Flag::kOneRank, Flag::kOneHost}) ? "real, within one host"
+                                                     : "real, between hosts") +
          remark;
 }
 
@@ -64,13 +66,13 @@ std::string simulated_layers_phrase(const nlohmann::json& config) {
 std::string compute_and_link(const Result& result) {
   if (std::ranges::none_of(result.cases, is_timed)) return "";
   const bool simulated = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
-    return record.compression && record.compression->simulated;
+    return record.timed.compression && record.timed.compression->simulated;
   });
   std::string compute =
       has_real_compute(result) ? "real GEMMs" : simulated_layers_phrase(*result.config);
   const auto on_gpus = std::ranges::find_if(
-      result.cases, [](const CaseRecord& record) { return record.compute.has_value(); });
-  if (on_gpus != result.cases.end()) compute += " in " + on_gpus->compute.value().precision;
+      result.cases, [](const CaseRecord& record) { return record.set.compute.has_value(); });
+  if (on_gpus != result.cases.end()) compute += " in " + on_gpus->set.compute.value().precision;
   return fmt::format("Compute: {}.{} Link: {}.", compute,
                      simulated ? " Compressors: simulated." : "", link_phrase(result.cases));
 }
@@ -86,15 +88,16 @@ using MeasuredJobs = std::map<std::size_t, std::size_t>;
 
 // A resumed run may have had other hosts.
 std::string ranks_and_hosts(std::span<const CaseRecord> cases) {
-  const auto [fewest, most] = std::ranges::minmax_element(cases, {}, &CaseRecord::ranks);
+  const auto [fewest, most] = std::ranges::minmax_element(
+      cases, {}, [](const CaseRecord& record) { return record.job.ranks; });
   std::vector<std::string> placements;
   for (const CaseRecord& record : cases) {
-    if (record.ranks < most->ranks || record.hosts.empty()) continue;
-    std::string hosts = hosts_text(record.hosts);
+    if (record.job.ranks < most->job.ranks || record.set.hosts.empty()) continue;
+    std::string hosts = hosts_text(record.set.hosts);
     add_if_new(placements, std::move(hosts));
   }
-  return (fewest->ranks < most->ranks ? fmt::format("{} to ", fewest->ranks) : "") +
-         counted(most->ranks, "rank") +
+  return (fewest->job.ranks < most->job.ranks ? fmt::format("{} to ", fewest->job.ranks) : "") +
+         counted(most->job.ranks, "rank") +
          (placements.empty() ? "" : " on " + join(placements, ", and later on "));
 }
 
@@ -105,7 +108,7 @@ std::string ratio_sentence(std::span<const CaseRecord> cases, const StrategyVerd
     const std::size_t first = ranking.cases.front();
     const std::optional<double> ratio = verdict.rows[first].comm_ratio;
     if (!ratio || !of_jobs.try_emplace(ranking.job, *ratio).second) continue;
-    const std::string compressor = counted_compressor(cases[first].ratio_fit);
+    const std::string compressor = counted_compressor(cases[first].job.ratio_fit);
     counted_ones.insert(compressor.empty() ? "none" : compressor);
   }
   if (of_jobs.empty()) return "";
@@ -146,21 +149,21 @@ std::string adaptation_sentence(const StrategyVerdict& verdict, const MeasuredJo
 std::string job_line(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   MeasuredJobs jobs;
   for (const JobRanking& ranking : verdict.rankings) {
-    if (!is_skipped(cases[ranking.cases.front()].ratio_fit))
+    if (!is_skipped(cases[ranking.cases.front()].job.ratio_fit))
       jobs.try_emplace(ranking.job, ranking.cases.front());
   }
   if (jobs.empty()) return "";
   const CaseRecord& first = cases[jobs.begin()->second];
   const auto all_have = [&](auto member) {
     return std::ranges::all_of(
-        jobs, [&](const auto& job) { return cases[job.second].*member == first.*member; });
+        jobs, [&](const auto& job) { return cases[job.second].job.*member == first.job.*member; });
   };
   std::string line = "Job: " + workload_label(first) + ", ";
   if (jobs.size() > 1) {
     line = fmt::format("Jobs: {}", jobs.size());
-    if (all_have(&CaseRecord::batch)) line += fmt::format(" at batch {}", first.batch);
-    if (first.grad_dtype != DType::kFloat32 && all_have(&CaseRecord::grad_dtype))
-      line += fmt::format(", with {} gradients", name_of(first.grad_dtype));
+    if (all_have(&JobRecord::batch)) line += fmt::format(" at batch {}", first.job.batch);
+    if (first.job.grad_dtype != DType::kFloat32 && all_have(&JobRecord::grad_dtype))
+      line += fmt::format(", with {} gradients", name_of(first.job.grad_dtype));
     line += ", with ";
   }
   const std::string densities = densities_text(cases, verdict.rows);
@@ -174,7 +177,7 @@ std::string job_line(std::span<const CaseRecord> cases, const StrategyVerdict& v
 
 Conditions run_conditions(const Result& first, const StrategyVerdict& verdict) {
   const bool emulates_link = std::ranges::any_of(
-      first.cases, [](const CaseRecord& record) { return record.link.has_value(); });
+      first.cases, [](const CaseRecord& record) { return record.timed.link.has_value(); });
   std::string device = device_line(*first.environment, emulates_link);
   device.pop_back();
   return {.device = std::move(device),

@@ -9,6 +9,7 @@
 #include "bench/device/device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/distributed/control/rank.hpp"
+#include "bench/result/flags.hpp"
 #include "bench/result/gpu_records.hpp"
 #include "bench/result/host_records.hpp"
 #include "bench/runtime/collective/communicator.hpp"
@@ -34,7 +35,7 @@ struct Connection {
   std::unique_ptr<Communicator> network;  ///< null on ranks that take no part
   std::unique_ptr<EmulatedLink> link;     ///< wraps `network`; null without an emulated link
   std::optional<double> gbps;             ///< the slowest link's nominal or emulated speed
-  std::vector<std::string> flags{};       ///< result flags for everything measured over it
+  Flags flags{};                          ///< result flags for everything measured over it
   std::vector<Finding> findings{};        ///< hosts whose traffic uses an unintended interface
 
   /// Returns the communicator to run collectives on, or null on ranks that take no part.

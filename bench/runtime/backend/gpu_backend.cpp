@@ -146,8 +146,8 @@ class GpuBackend final : public Backend {
   [[nodiscard]] Connection connect(ControlPlane& control, int ranks, const NetworkOptions& network,
                                    const std::optional<LinkModel>& link, int link_ranks) override {
     Connection connection;
-    if (is_emulated()) connection.flags.emplace_back(kEmulatedGpuFlag);
-    if (!device_->computes()) connection.flags.emplace_back(kVirtualClockFlag);
+    if (is_emulated()) connection.flags.add(Flag::kEmulatedGpu);
+    if (!device_->computes()) connection.flags.add(Flag::kVirtualClock);
     if (link) {
       MERGEWISE_CHECK(ranks == 1, "an emulated link was to join several GPUs");
       if (control.rank() == 0) {
@@ -166,7 +166,7 @@ class GpuBackend final : public Backend {
     };
     connection.network = make_nccl_communicator(control, ranks, *device_, options);
     if (connection.network != nullptr && connection.network->shares_gpu()) {
-      connection.flags.emplace_back(kSharedGpuFlag);
+      connection.flags.add(Flag::kSharedGpu);
     }
     return connection;
   }

@@ -3,6 +3,7 @@
 #include "bench/core/text.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_json.hpp"
 #include "bench/settings/bucket_caps.hpp"
 #include "bench/tools/advice/advice.hpp"
 
@@ -55,7 +56,7 @@ nlohmann::json candidate_json(const Candidate& candidate, const Training& traini
                      {"step_ns", candidate.step_ns},
                      {"predicted", candidate.predicted},
                      {"fits", candidate.fits},
-                     {"doubts", candidate.doubts},
+                     {"doubts", candidate.doubts.names()},
                      {"strategies", candidate.strategies},
                      {"case", nullptr}};
   const std::vector<Bytes> caps = candidate.shards() ? std::vector<Bytes>() : candidate.ddp().caps;

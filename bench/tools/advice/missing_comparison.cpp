@@ -35,8 +35,8 @@ void withdraw(SettingAdvice& advice, std::string headline, std::string action) {
 bool has_compared_buckets(const Question& question, std::span<const CaseRecord> cases) {
   if (question.candidates.size() > 1) return true;
   const CaseRecord& own = cases[question.candidates[0].cases[0]];
-  const bool can_gain = own.predicted_ns && own.optimal_ns &&
-                        saving(*own.optimal_ns, *own.predicted_ns) >= kMinBucketGain;
+  const bool can_gain = own.predicted.step_ns && own.predicted.optimal_ns &&
+                        saving(*own.predicted.optimal_ns, *own.predicted.step_ns) >= kMinBucketGain;
   return question.cases.size() > 1 && !can_gain;
 }
 
@@ -55,7 +55,7 @@ std::vector<std::string> strategies_with_ddp(const Question& question,
                                              std::span<const CaseRecord> cases) {
   std::vector<std::string> ids{"ddp"};
   for (const std::size_t index : question.cases) {
-    const std::string& id = cases[index].strategy;
+    const std::string& id = cases[index].choice.strategy;
     if (id == "ddp" || id == kGivenPlan) return {};
     add_if_new(ids, id);
   }

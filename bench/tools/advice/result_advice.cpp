@@ -31,19 +31,14 @@
 namespace mergewise {
 namespace {
 
-bool is_unswept(const CaseRecord& record) {
-  return record.sweep.empty() || record.sweep == kUnswept;
-}
-
-// A resumed case has only its boundaries in `plan`, and keeps the rest as it was stored.
 bool is_settable(const CaseRecord& record) {
-  return !record.plan.groups.empty() && record.stored_sends->is_null() &&
-         suits_training(record.plan, record.compressor != "none") && is_unswept(record);
+  return !record.planned.plan.groups.empty() &&
+         suits_training(record.planned.plan, record.set.compressor != "none") && !is_swept(record);
 }
 
 // Where DDP can follow such a strategy, it has made the plan of `robust`.
 bool fell_back(const CaseRecord& record, const CaseRow& row) {
-  return extends_robust(record.strategy) && !row.replaces_built_in;
+  return extends_robust(record.choice.strategy) && !row.replaces_built_in;
 }
 
 void link_case(Candidate& candidate, std::size_t index, const CaseRecord& record,
@@ -53,32 +48,24 @@ void link_case(Candidate& candidate, std::size_t index, const CaseRecord& record
     add_if_new(names, name);
   };
   candidate.cases.push_back(index);
-  add(candidate.strategies, record.strategy);
+  add(candidate.strategies, record.choice.strategy);
   add(candidate.labels, row.label);
 }
 
-// The profiles of a resumed run's earlier cases are kept as JSON.
-Profile profile_of_case(const Result& result, const CaseRecord& record) {
-  if (const auto found = result.profiles.find(record.profile); found != result.profiles.end())
-    return found->second;
-  return profile_from(parse_text(result.earlier->at("profiles").at(record.profile).dump(),
-                                 record.profile, kDataLimits));
-}
-
 bool is_too_large_to_train(const CaseRecord& record) {
-  return std::ranges::count(record.flags, kTooLargeToTrainFlag) > 0;
+  return record.outcome.flags.has(Flag::kTooLargeToTrain);
 }
 
 std::vector<Question> questions_of(std::span<const CaseRecord> cases) {
   std::vector<Question> questions;
-  std::map<std::pair<std::string, double>, std::size_t> known;
+  std::map<JobKey, std::size_t> known;
   for (std::size_t i = 0; i < cases.size(); ++i) {
-    const std::string title = setting_label(cases[i]);
-    const auto [entry, is_new] = known.try_emplace({title, cases[i].gbps}, questions.size());
-    if (is_new) questions.push_back({title});
+    const auto [entry, is_new] = known.try_emplace(key_of(cases[i].job), questions.size());
+    if (is_new) questions.push_back({setting_label(cases[i])});
     questions[entry->second].cases.push_back(i);
-    questions[entry->second].artificial = cases[i].ratio_fit && cases[i].ratio_fit->is_artificial();
-    if (cases[i].ratio_fit && is_too_large_to_train(cases[i]))
+    questions[entry->second].artificial =
+        cases[i].job.ratio_fit && cases[i].job.ratio_fit->is_artificial();
+    if (cases[i].job.ratio_fit && is_too_large_to_train(cases[i]))
       questions[entry->second].too_large = true;
   }
   return questions;
@@ -87,10 +74,10 @@ std::vector<Question> questions_of(std::span<const CaseRecord> cases) {
 // A job that was not reached has no profile.
 bool has_unused_parameters(const Question& question, const Result& result) {
   const auto usable = std::ranges::find_if(question.cases, [&](std::size_t i) {
-    return is_timed(result.cases[i]) && !result.cases[i].plan.groups.empty();
+    return is_timed(result.cases[i]) && !result.cases[i].planned.plan.groups.empty();
   });
   return usable != question.cases.end() &&
-         profile_of_case(result, result.cases[*usable]).find_unused_parameters;
+         result.profiles.at(result.cases[*usable].set.profile).find_unused_parameters;
 }
 
 void describe_training(Question& question, const Result& result, const AdviceRequest& request) {
@@ -102,10 +89,12 @@ void describe_training(Question& question, const Result& result, const AdviceReq
   question.sends = false;
   for (const std::size_t i : question.cases) {
     const CaseRecord& record = result.cases[i];
-    if (record.strategy == kDdpBaseline) ddp.push_back(record.options);
-    question.sends = question.sends || record.ranks > 1 || record.link.has_value();
-    training.ranks = std::max({training.ranks, record.ranks, record.link ? record.link->ranks : 1});
-    if (record.compute && record.compute->precision == "fp16") training.has_loss_scale = true;
+    if (record.choice.strategy == kDdpBaseline) ddp.push_back(record.choice.options);
+    question.sends = question.sends || record.job.ranks > 1 || record.timed.link.has_value();
+    training.ranks = std::max(
+        {training.ranks, record.job.ranks, record.timed.link ? record.timed.link->ranks : 1});
+    if (record.set.compute && record.set.compute->precision == "fp16")
+      training.has_loss_scale = true;
   }
   training.current = current_setting(ddp, training.rules(), false);
   training.has_unused_parameters = has_unused_parameters(question, result);
@@ -135,10 +124,10 @@ void find_baseline(Question& question) {
 // Returns the shortest caps for a measured plan, or nothing if the user's DDP cannot be given it.
 std::optional<std::vector<Bytes>> caps_for(const CaseRecord& record, const TimeModel& model,
                                            const DdpSetting& current) {
-  const std::vector<std::size_t> ends = record.plan.ends();
+  const std::vector<std::size_t> ends = record.planned.plan.ends();
   std::vector<std::vector<Bytes>> named{current.caps, {}};
-  if (record.strategy == kDdpBaseline && current.find_unused)
-    named.push_back(ddp_setting(record.options).caps);
+  if (record.choice.strategy == kDdpBaseline && current.find_unused)
+    named.push_back(ddp_setting(record.choice.options).caps);
   for (const std::vector<Bytes>& caps : named) {
     if (ends_of(model, {caps, current.find_unused}) == ends) return caps;
   }
@@ -151,8 +140,8 @@ void use_measured_cap(Candidate& candidate, const Training& training,
                       std::span<const CaseRecord> cases) {
   if (!changes_buckets(candidate.ddp(), training)) return;
   for (const std::size_t i : candidate.cases) {
-    if (cases[i].strategy != kDdpBaseline) continue;
-    DdpSetting own = ddp_setting(cases[i].options);
+    if (cases[i].choice.strategy != kDdpBaseline) continue;
+    DdpSetting own = ddp_setting(cases[i].choice.options);
     own.compressor = candidate.ddp().compressor;
     if (own.caps.size() != 1 || own.find_unused != candidate.ddp().find_unused ||
         (!can_set(own, training) && can_set(candidate.setting, training)))
@@ -169,17 +158,17 @@ void add_measured_candidates(Question& question, const Result& result,
   for (const std::size_t i : question.cases) {
     const CaseRecord& record = result.cases[i];
     if (!is_timed(record) || !is_settable(record)) continue;
-    const std::vector<std::size_t> ends = record.plan.ends();
+    const std::vector<std::size_t> ends = record.planned.plan.ends();
     auto same = std::ranges::find_if(all, [&](const Candidate& candidate) {
-      return candidate.compressor() == record.compressor && candidate.ends == ends;
+      return candidate.compressor() == record.set.compressor && candidate.ends == ends;
     });
     if (same == all.end()) {
-      if (!model) model.emplace(profile_of_case(result, record));
-      check(record.plan, model->tensor_count());
+      if (!model) model.emplace(result.profiles.at(record.set.profile));
+
       const auto caps = caps_for(record, *model, question.training.current);
       if (!caps) continue;
       same = all.insert(same, {.setting = DdpSetting{*caps, question.training.current.find_unused,
-                                                     record.compressor},
+                                                     record.set.compressor},
                                .ends = ends,
                                .buckets = ends.size()});
     }
@@ -188,24 +177,19 @@ void add_measured_candidates(Question& question, const Result& result,
   for (Candidate& candidate : all) {
     const std::size_t typical = named_case(result.cases, candidate.cases);
     const CaseRecord& named = result.cases[typical];
-    if (changes_buckets(candidate.ddp(), question.training) && named.strategy != kDdpBaseline) {
+    if (changes_buckets(candidate.ddp(), question.training) &&
+        named.choice.strategy != kDdpBaseline) {
       candidate.named_after =
           fell_back(named, rows[typical]) ? kRobustStrategy : rows[typical].label;
       candidate.is_named_robust =
-          fell_back(named, rows[typical]) || named.strategy == kRobustStrategy;
+          fell_back(named, rows[typical]) || named.choice.strategy == kRobustStrategy;
     }
     std::swap(candidate.cases.front(), *std::ranges::find(candidate.cases, typical));
     use_measured_cap(candidate, question.training, result.cases);
-    candidate.step_ns = result.cases[typical].summary.value().median;
+    candidate.step_ns = result.cases[typical].timed.summary.value().median;
     candidate.predicted = false;
     candidate.doubts = rows[typical].distrust;
   }
-}
-
-// A case that was read back keeps its sends as they were stored.
-MergePlan whole_plan(const CaseRecord& record) {
-  if (record.stored_sends->is_null()) return record.plan;
-  return plan_from_json({{"sends", *record.stored_sends}}, record.strategy);
 }
 
 // A run knows no activations, so this counts the weights, Adam's moments, the gradients and DDP's
@@ -226,29 +210,28 @@ void show_measured_deferring(SettingAdvice& advice, const Result& result,
   if (!may_defer(question)) return;
   const auto found = std::ranges::find_if(question.cases, [&](std::size_t i) {
     const CaseRecord& record = result.cases[i];
-    return runs_with_defer_updates(record, rows[i]) && is_timed(record) && is_unswept(record);
+    return runs_with_defer_updates(record, rows[i]) && is_timed(record) && !is_swept(record);
   });
   if (found == question.cases.end()) return;
   const CaseRecord& record = result.cases[*found];
   const Candidate& baseline = question.candidates[question.baseline.value()];
   Candidate candidate{.setting = deferring_setting(question.training),
-                      .step_ns = record.summary.value().median,
+                      .step_ns = record.timed.summary.value().median,
                       .predicted = false,
                       .doubts = rows[*found].distrust};
   link_case(candidate, *found, record, rows[*found]);
   // The best buckets may not have been measured, so their prediction counts too.
   const CaseRecord& own = result.cases[baseline.cases[0]];
   std::optional<Nanoseconds> optimum;
-  if (own.optimal_ns && own.predicted_ns)
-    optimum = baseline.step_ns * *own.optimal_ns / *own.predicted_ns;
+  if (own.predicted.optimal_ns && own.predicted.step_ns)
+    optimum = baseline.step_ns * *own.predicted.optimal_ns / *own.predicted.step_ns;
   if (!deferring_pays(question, candidate.step_ns, optimum)) return;
   if (compare_pair(result.cases, candidate.cases, baseline.cases).ordering != Ordering::kFaster)
     return;
-  const Profile profile = profile_of_case(result, record);
-  const MergePlan plan = whole_plan(record);
-  check(plan, profile.tensors.size());
+  const Profile& profile = result.profiles.at(record.set.profile);
+
   candidate.fits = has_memory_to_defer(result, record, profile);
-  show_deferring(advice, std::move(candidate), plan, profile, true);
+  show_deferring(advice, std::move(candidate), record.planned.plan, profile, true);
 }
 
 // The run's table shows such a row, although it is no candidate.
@@ -257,8 +240,8 @@ bool other_runtime_gains(const Question& question, std::span<const CaseRecord> c
   const Candidate& baseline = question.candidates[*question.baseline];
   return std::ranges::any_of(question.cases, [&](std::size_t i) {
     const CaseRecord& record = cases[i];
-    return is_timed(record) && is_unswept(record) && !is_settable(record) &&
-           record.compressor == baseline.compressor() &&
+    return is_timed(record) && !is_swept(record) && !is_settable(record) &&
+           record.set.compressor == baseline.compressor() &&
            compare_pair(cases, {i}, baseline.cases).ordering == Ordering::kFaster;
   });
 }
@@ -269,11 +252,12 @@ std::vector<std::size_t> missing_cases(const Question& question,
   std::vector<std::size_t> missing;
   for (const std::size_t i : question.cases) {
     const CaseRecord& record = cases[i];
-    if (record.status == CaseStatus::kSkipped || is_timed(record)) continue;
+    if (record.outcome.status == CaseStatus::kSkipped || is_timed(record)) continue;
     const auto has_its_plan = [&](const Candidate& candidate) {
-      return candidate.compressor() == record.compressor && candidate.ends == record.plan.ends();
+      return candidate.compressor() == record.set.compressor &&
+             candidate.ends == record.planned.plan.ends();
     };
-    if (record.plan.groups.empty() ||
+    if (record.planned.plan.groups.empty() ||
         (is_settable(record) && std::ranges::none_of(question.candidates, has_its_plan)))
       missing.push_back(i);
   }
@@ -283,7 +267,7 @@ std::vector<std::size_t> missing_cases(const Question& question,
 std::optional<SettingAdvice> advise_on_run(Question question, const Result& result,
                                            std::span<const CaseRow> rows,
                                            const AdviceRequest& request) {
-  if (sends_nothing(result.cases[question.cases[0]].flags)) return std::nullopt;
+  if (sends_nothing(result.cases[question.cases[0]].outcome.flags)) return std::nullopt;
   add_measured_candidates(question, result, rows);
   find_baseline(question);
   const auto has_time = [&](std::size_t i) { return is_timed(result.cases[i]); };
@@ -299,11 +283,11 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
   };
   const CaseRecord& record =
       result.cases[question.candidates[question.baseline.value_or(0)].cases[0]];
-  describe_model(question, record, profile_of_case(result, record));
+  describe_model(question, record, result.profiles.at(record.set.profile));
   // Simulated layers process no samples, so such a case has no throughput.
   if (!has_real_compute(result)) question.samples_per_step = 0;
-  if (record.link)
-    question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.link->gbps);
+  if (record.timed.link)
+    question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.timed.link->gbps);
   const std::vector<std::size_t> missing = missing_cases(question, result.cases);
   SettingAdvice advice =
       advise(std::move(question), [&](const Candidate& advised, const Candidate& base) {
@@ -325,7 +309,7 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
     admit_gain(advice, UnadvisedGain::kOtherRuntime);
   note_missing_comparison(advice, result.cases, request);
   show_measured_deferring(advice, result, rows);
-  const std::string freezing = advise_freezing(advice, profile_of_case(result, record));
+  const std::string freezing = advise_freezing(advice, result.profiles.at(record.set.profile));
   if (!freezing.empty()) advice.headline.insert(0, freezing + " ");
   return advice;
 }
@@ -336,14 +320,14 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
   bool fits = true;
   for (const std::size_t i : question.cases) {
     const CaseRecord& record = result.cases[i];
-    if (!is_settable(record) || !result.profiles.contains(record.profile)) continue;
-    by_compressor[record.compressor].push_back(&record);
-    describe_model(question, record, result.profiles.at(record.profile));
-    fits = fits && std::ranges::count(record.flags, "exceeds_memory") == 0;
+    if (!is_settable(record) || !result.profiles.contains(record.set.profile)) continue;
+    by_compressor[record.set.compressor].push_back(&record);
+    describe_model(question, record, result.profiles.at(record.set.profile));
+    fits = fits && !record.outcome.flags.has(Flag::kExceedsMemory);
   }
   const auto profile_with = [&](const std::string& compressor) -> std::optional<Profile> {
     if (!by_compressor.contains(compressor)) return std::nullopt;
-    return result.profiles.at(by_compressor.at(compressor)[0]->profile);
+    return result.profiles.at(by_compressor.at(compressor)[0]->set.profile);
   };
   for (const auto& [compressor, cases] : by_compressor) {
     const TimeModel model(profile_with(compressor).value());
@@ -369,8 +353,8 @@ std::optional<SettingAdvice> advise_on_simulation(Question question, const Resul
 }  // namespace
 
 double samples_per_step(const CaseRecord& record, const Training& training) {
-  if (record.times == "given" && record.batch <= 1) return 0;
-  return static_cast<double>(record.batch) * training.micro_batches * training.ranks;
+  if (record.job.times == "given" && record.job.batch <= 1) return 0;
+  return static_cast<double>(record.job.batch) * training.micro_batches * training.ranks;
 }
 
 std::vector<SettingAdvice> advise_on(const Result& result, const AdviceRequest& request) {
@@ -390,18 +374,19 @@ void link_cases(std::span<Candidate> candidates, std::span<const CaseRecord> cas
   for (const std::size_t i : indices) {
     for (Candidate& candidate : candidates) {
       const std::optional<ChoiceConfig>& rule = candidate.ddp().rule;
-      if (rule && rule->id == cases[i].strategy && candidate.compressor() == cases[i].compressor &&
-          std::abs(candidate.step_ns - cases[i].predicted_ns.value_or(0)) < 1)
+      if (rule && rule->id == cases[i].choice.strategy &&
+          candidate.compressor() == cases[i].set.compressor &&
+          std::abs(candidate.step_ns - cases[i].predicted.step_ns.value_or(0)) < 1)
         link_case(candidate, i, cases[i], rows[i]);
     }
     if (!is_settable(cases[i])) continue;
-    const std::vector<std::size_t> ends = cases[i].plan.ends();
+    const std::vector<std::size_t> ends = cases[i].planned.plan.ends();
     for (Candidate& candidate : candidates) {
       // The same boundaries are other buckets in the order of registration.
       const bool same_order =
-          candidate.ddp().find_unused == cases[i].options.is_word(kFindUnused, "true") ||
-          std::abs(candidate.step_ns - cases[i].predicted_ns.value_or(0)) < 1;
-      if (candidate.compressor() == cases[i].compressor && candidate.ends == ends && same_order)
+          candidate.ddp().find_unused == cases[i].choice.options.is_word(kFindUnused, "true") ||
+          std::abs(candidate.step_ns - cases[i].predicted.step_ns.value_or(0)) < 1;
+      if (candidate.compressor() == cases[i].set.compressor && candidate.ends == ends && same_order)
         link_case(candidate, i, cases[i], rows[i]);
     }
   }

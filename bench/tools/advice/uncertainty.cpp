@@ -23,20 +23,20 @@ struct OpenPoint {
 };
 
 bool lacks_samples(const CaseRecord& record) {
-  return record.summary.value().count < kMinSamplesForInterval ||
-         std::ranges::count(record.flags, "few_samples") > 0;
+  return record.timed.summary.value().count < kMinSamplesForInterval ||
+         record.outcome.flags.has(Flag::kFewSamples);
 }
 
 std::string way_to_more_samples(const CaseRecord& record) {
-  if (record.stopped == "budget") return "run again with a larger `--budget`";
-  if (record.status == CaseStatus::kPartial) return "let the run finish";
+  if (record.timed.stopped == "budget") return "run again with a larger `--budget`";
+  if (record.outcome.status == CaseStatus::kPartial) return "let the run finish";
   return lacks_samples(record) ? "run again with `--samples 10` or more"
                                : "measure more steps on an idle machine";
 }
 
 std::string rival_name(const CaseRecord& record, const CaseRow& row) {
   return strategy_name(row.label) +
-         (record.compressor == "none" ? "" : " with " + record.compressor);
+         (record.set.compressor == "none" ? "" : " with " + record.set.compressor);
 }
 
 std::string gain_words(double gain) {
@@ -60,7 +60,8 @@ class OpenPoints {
     const double gain = 1 - found.ratio.value;
     const std::string observed =
         fmt::format("{} was {}", rival_name(record, row), gain_words(gain));
-    const CaseRecord& shorter = record.summary->count < own_.summary->count ? record : own_;
+    const CaseRecord& shorter =
+        record.timed.summary->count < own_.timed.summary->count ? record : own_;
     const bool is_wide = found.ordering == Ordering::kInconclusive ||
                          found.ratio.value - interval.low > kMaxOverlooked;
     const bool is_disturbed = !rival.doubts.empty() || !advised_.doubts.empty();
@@ -80,7 +81,7 @@ class OpenPoints {
 
   void add_missing(const CaseRecord& record, const CaseRow& row) {
     if (!competes(record)) return;
-    const bool failed = record.status == CaseStatus::kFailed;
+    const bool failed = record.outcome.status == CaseStatus::kFailed;
     std::string finding = rival_name(record, row) + (failed ? " failed" : " was not measured");
     const std::optional<double> gain = predicted_gain(record);
     if (gain) finding += ", and is predicted to be " + gain_words(*gain);
@@ -99,19 +100,19 @@ class OpenPoints {
 
  private:
   static std::string samples_clause(const CaseRecord& record) {
-    const auto count = static_cast<std::int64_t>(record.summary.value().count);
+    const auto count = static_cast<std::int64_t>(record.timed.summary.value().count);
     return counted(count, "sample") + (count == 1 ? " is too few" : " are too few");
   }
   [[nodiscard]] bool competes(const CaseRecord& record) const {
-    return record.compressor == own_.compressor ||
-           hazard_of(DdpSetting{.compressor = record.compressor}, training_) == Hazard::kNone;
+    return record.set.compressor == own_.set.compressor ||
+           hazard_of(DdpSetting{.compressor = record.set.compressor}, training_) == Hazard::kNone;
   }
   [[nodiscard]] double notable_gain(const CaseRecord& record) const {
-    return record.compressor == own_.compressor ? kMaxOverlooked : kMinLossyGain;
+    return record.set.compressor == own_.set.compressor ? kMaxOverlooked : kMinLossyGain;
   }
   [[nodiscard]] std::optional<double> predicted_gain(const CaseRecord& record) const {
-    if (!record.predicted_ns || !own_.predicted_ns) return std::nullopt;
-    return saving(*record.predicted_ns, *own_.predicted_ns);
+    if (!record.predicted.step_ns || !own_.predicted.step_ns) return std::nullopt;
+    return saving(*record.predicted.step_ns, *own_.predicted.step_ns);
   }
 
   // A proven gain stands, so only a rival that promises clearly more is worth a warning.
@@ -133,11 +134,12 @@ std::string distrust_of(const SettingAdvice& advice, std::span<const CaseRecord>
   const std::vector<Candidate>& all = advice.question.candidates;
   const Candidate& baseline = all[advice.question.baseline.value()];
   const Candidate& advised = all[advice.choice.advised.value()];
-  const double to_beat = (1 - kMinDifference) * cases[advised.cases[0]].predicted_ns.value_or(0);
+  const double to_beat =
+      (1 - kMinDifference) * cases[advised.cases[0]].predicted.step_ns.value_or(0);
   std::vector<CaseRecord> compared;
   for (const Candidate& candidate : all) {
     const CaseRecord& record = cases[candidate.cases[0]];
-    const bool is_rival = &advised == &baseline && record.predicted_ns.value_or(0) < to_beat &&
+    const bool is_rival = &advised == &baseline && record.predicted.step_ns.value_or(0) < to_beat &&
                           (candidate.compressor() == baseline.compressor() ||
                            hazard_of(candidate.setting, advice.question.training) == Hazard::kNone);
     if (&candidate == &baseline || &candidate == &advised || is_rival) compared.push_back(record);
@@ -170,7 +172,7 @@ void add_uncertainty(SettingAdvice& advice, std::span<const CaseRecord> cases,
   advice.action = action;
   // The headline already says that the samples are too few.
   const auto has_other_doubts = [](const Candidate& candidate) {
-    return std::ranges::count(candidate.doubts, "few_samples") < std::ssize(candidate.doubts);
+    return !candidate.doubts.empty() && candidate.doubts != Flags{Flag::kFewSamples};
   };
   if (std::ranges::none_of(question.candidates, has_other_doubts)) advice.doubt.clear();
   if (question.candidates[*question.baseline].lossy() && !advice.code.empty()) {

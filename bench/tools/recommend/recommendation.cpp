@@ -15,8 +15,8 @@ namespace mergewise {
 namespace {
 
 // These result flags mean that a real cluster would show other numbers.
-constexpr const char* kDistrusted[] = {"oversubscribed", "link_emulated", "few_samples",
-                                       "drift",          "machine_bound", "host_bound"};
+constexpr Flag kDistrusted[] = {Flag::kOversubscribed, Flag::kLinkEmulated, Flag::kFewSamples,
+                                Flag::kDrift,          Flag::kMachineBound, Flag::kHostBound};
 
 // Returns the fraction by which `slow` takes longer than `fast`, or nothing if either has too few
 // samples.
@@ -31,16 +31,17 @@ std::optional<Difference> slower_by(const CaseRecord& slow, const CaseRecord& fa
 
 void find_missed_plan(Recommendation& found) {
   const auto usable = [&](const CaseRecord& record) {
-    return suits_training(record.plan, found.compressor != "none");
+    return suits_training(record.planned.plan, found.compressor != "none");
   };
   Nanoseconds to_beat = std::numeric_limits<double>::infinity();
   for (const CaseRecord& record : found.measured) {
     if (!usable(record)) continue;
-    to_beat = std::min(to_beat, record.predicted_ns.value_or(to_beat) * (1 - kMinDifference));
+    to_beat = std::min(to_beat, record.predicted.step_ns.value_or(to_beat) * (1 - kMinDifference));
   }
   for (const CaseRecord& record : found.failed) {
-    const Nanoseconds predicted = record.predicted_ns.value_or(to_beat);
-    if (record.status != CaseStatus::kPartial || !usable(record) || predicted >= to_beat) continue;
+    const Nanoseconds predicted = record.predicted.step_ns.value_or(to_beat);
+    if (record.outcome.status != CaseStatus::kPartial || !usable(record) || predicted >= to_beat)
+      continue;
     to_beat = predicted;
     found.missed = record;
   }
@@ -49,12 +50,12 @@ void find_missed_plan(Recommendation& found) {
 
 void compare_with_baseline(Recommendation& found, const MergePlan& baseline) {
   for (const CaseRecord& record : found.measured) {
-    if (!found.baseline && record.plan.groups == baseline.groups) found.baseline = record;
+    if (!found.baseline && record.planned.plan.groups == baseline.groups) found.baseline = record;
   }
   if (!found.baseline || !found.advised || found.missed) return;
   const auto slower = slower_by(*found.advised, *found.baseline);
   if (!slower) return;
-  const bool same = found.advised->plan.groups == baseline.groups;
+  const bool same = found.advised->planned.plan.groups == baseline.groups;
   found.saved_against_baseline =
       same ? Difference{0, {0, 0, slower->interval.confidence}} : slower->negated();
 }
@@ -64,9 +65,9 @@ void compare(Recommendation& found) {
   if (measured.size() > 1) {
     found.runner_up_slower = slower_by(measured[1], measured[0]);
   }
-  const auto per_tensor =
-      std::find_if(measured.begin(), measured.end(),
-                   [](const CaseRecord& record) { return record.strategy == kPerTensorBaseline; });
+  const auto per_tensor = std::find_if(
+      measured.begin(), measured.end(),
+      [](const CaseRecord& record) { return record.choice.strategy == kPerTensorBaseline; });
   if (per_tensor == measured.end()) return;
   if (measured.size() == 1) {
     // Either all strategies gave the same plan, or the other plans failed, which allows no verdict.
@@ -84,17 +85,16 @@ void compare(Recommendation& found) {
   }
 }
 
-std::vector<std::string> distrusted_flags(const std::vector<CaseRecord>& measured, bool one_host) {
-  std::vector<std::string> flags;
-  const auto has = [&](const char* flag) {
-    return std::any_of(measured.begin(), measured.end(), [&](const CaseRecord& record) {
-      return std::find(record.flags.begin(), record.flags.end(), flag) != record.flags.end();
-    });
+Flags distrusted_flags(const std::vector<CaseRecord>& measured, bool one_host) {
+  Flags flags;
+  const auto has = [&](const Flag flag) {
+    return std::any_of(measured.begin(), measured.end(),
+                       [&](const CaseRecord& record) { return record.outcome.flags.has(flag); });
   };
-  for (const char* flag : kDistrusted) {
-    if (has(flag)) flags.emplace_back(flag);
+  for (const Flag flag : kDistrusted) {
+    if (has(flag)) flags.add(flag);
   }
-  if (one_host || has("one_host")) flags.emplace_back("one_host");
+  if (one_host || has(Flag::kOneHost)) flags.add(Flag::kOneHost);
   return flags;
 }
 
@@ -126,21 +126,22 @@ std::optional<std::size_t> advised_case(const nlohmann::json& advice) {
 Recommendation recommend(const std::vector<CaseRecord>& cases, const StrategyVerdict& verdict,
                          bool one_host, std::optional<std::size_t> advised) {
   Recommendation found;
-  if (!cases.empty()) found.compressor = cases.front().compressor;
-  if (!cases.empty() && why_untimed(cases.front().flags)) {
-    found.flags = cases.front().flags;
+  if (!cases.empty()) found.compressor = cases.front().set.compressor;
+  if (!cases.empty() && why_untimed(cases.front().outcome.flags)) {
+    found.flags = cases.front().outcome.flags;
     return found;
   }
   for (const CaseRecord& record : cases) {
-    if (record.status == CaseStatus::kSkipped) {
+    if (record.outcome.status == CaseStatus::kSkipped) {
       found.left_out.push_back(record);
-    } else if (record.status != CaseStatus::kOk || !record.summary) {
+    } else if (record.outcome.status != CaseStatus::kOk || !record.timed.summary) {
       found.failed.push_back(record);
     }
   }
   for (const JobRanking& ranking : verdict.rankings) {
     for (const RankedCase& row : ranking.rows) {
-      if (cases[row.index].status == CaseStatus::kOk) found.measured.push_back(cases[row.index]);
+      if (cases[row.index].outcome.status == CaseStatus::kOk)
+        found.measured.push_back(cases[row.index]);
     }
   }
   compare(found);
@@ -149,7 +150,7 @@ Recommendation recommend(const std::vector<CaseRecord>& cases, const StrategyVer
   // Nothing can be said against merging while its best plan is untried.
   if (found.missed && found.verdict != Verdict::kMerge) found.verdict = Verdict::kUnknown;
   for (const CaseRecord& record : cases) {
-    if (record.strategy == kDdpBaseline) compare_with_baseline(found, record.plan);
+    if (record.choice.strategy == kDdpBaseline) compare_with_baseline(found, record.planned.plan);
   }
   found.low_power = low_power_text(cases, verdict.rows, compare_plans(cases));
   *found.trust = trust_json(cases, verdict);

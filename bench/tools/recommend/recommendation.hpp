@@ -59,8 +59,8 @@ struct Recommendation {
   std::optional<CaseRecord> baseline;
   std::optional<Difference> saved_against_baseline;  ///< the saving of `advised`
   JsonMember trust;                                  ///< the result's `trust`
-  std::string low_power;           ///< the result's sentence on inconclusive comparisons, or ""
-  std::vector<std::string> flags;  ///< reasons why the numbers may not hold on a cluster
+  std::string low_power;  ///< the result's sentence on inconclusive comparisons, or ""
+  Flags flags;            ///< reasons why the numbers may not hold on a cluster
   /// The bucket size limits that make DDP build the advised plan. The caller sets them, because it
   /// has the profile.
   std::vector<Bytes> caps;

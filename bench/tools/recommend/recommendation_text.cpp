@@ -20,13 +20,13 @@ namespace mergewise {
 namespace {
 
 std::string bucket_count_text(const CaseRecord& record) {
-  const std::size_t buckets = record.plan.ends().size();
+  const std::size_t buckets = record.planned.plan.ends().size();
   return buckets == 1 ? "one bucket" : fmt::format("{} buckets", buckets);
 }
 
 // The output's percentages are against DDP's default, so a difference from another plan is a time.
 std::string difference_text(const Difference& difference, const CaseRecord& base) {
-  const double step_ms = base.summary->median / 1e6;
+  const double step_ms = base.timed.summary->median / 1e6;
   const auto shown = [&](double part) { return fixed(part * step_ms, step_ms < 10 ? 3 : 1); };
   return fmt::format("{} ms ({} to {} ms)", shown(difference.part), shown(difference.interval.low),
                      shown(difference.interval.high));
@@ -34,28 +34,28 @@ std::string difference_text(const Difference& difference, const CaseRecord& base
 
 const CaseRecord& wfbp_case(const Recommendation& found) {
   return *std::find_if(found.measured.begin(), found.measured.end(), [](const CaseRecord& record) {
-    return record.strategy == kPerTensorBaseline;
+    return record.choice.strategy == kPerTensorBaseline;
   });
 }
 
 std::string times_text(const CaseRecord& merged, const CaseRecord& alone) {
-  return fmt::format("{} instead of {}", human_time(merged.summary->median),
-                     human_time(alone.summary->median));
+  return fmt::format("{} instead of {}", human_time(merged.timed.summary->median),
+                     human_time(alone.timed.summary->median));
 }
 
 std::string no_difference_text(const Recommendation& found) {
   if (!found.saved) {
     return "it makes no difference: every strategy makes the same plan, every tensor alone";
   }
-  const bool wfbp_is_best = found.measured[0].strategy == kPerTensorBaseline;
+  const bool wfbp_is_best = found.measured[0].choice.strategy == kPerTensorBaseline;
   const CaseRecord& merged = found.measured[wfbp_is_best ? 1 : 0];
   const char* why =
       found.saved->distinguishable() ? "which is below 1 %" : "which is within the noise";
   return fmt::format(
       "{}: merging as {} ({}) saves {} compared with sending every tensor alone, {}",
       found.saved->ordering == Ordering::kInconclusive ? "undecided" : "it makes no difference",
-      merged.strategy, bucket_count_text(merged), difference_text(*found.saved, wfbp_case(found)),
-      why);
+      merged.choice.strategy, bucket_count_text(merged),
+      difference_text(*found.saved, wfbp_case(found)), why);
 }
 
 std::string verdict_text(const Recommendation& found) {
@@ -63,7 +63,7 @@ std::string verdict_text(const Recommendation& found) {
   switch (found.verdict) {
     case Verdict::kMerge:
       return fmt::format("merge as {}: {}, saves {} compared with sending every tensor alone ({})",
-                         found.measured[0].strategy, bucket_count_text(found.measured[0]),
+                         found.measured[0].choice.strategy, bucket_count_text(found.measured[0]),
                          difference_text(*found.saved, wfbp_case(found)),
                          times_text(found.measured[0], wfbp_case(found)));
     case Verdict::kDoNotMerge: {
@@ -71,7 +71,7 @@ std::string verdict_text(const Recommendation& found) {
       return fmt::format(
           "do not merge: sending every tensor alone is the fastest; merging as {} ({}) loses {} "
           "({})",
-          found.measured[1].strategy, bucket_count_text(found.measured[1]),
+          found.measured[1].choice.strategy, bucket_count_text(found.measured[1]),
           difference_text(lost, found.measured[0]),
           times_text(found.measured[1], found.measured[0]));
     }
@@ -84,8 +84,8 @@ std::string verdict_text(const Recommendation& found) {
 }
 
 std::optional<double> prediction_error(const CaseRecord& record) {
-  if (!record.predicted_ns || !record.summary) return std::nullopt;
-  return *record.predicted_ns / record.summary->median - 1;
+  if (!record.predicted.step_ns || !record.timed.summary) return std::nullopt;
+  return *record.predicted.step_ns / record.timed.summary->median - 1;
 }
 
 double largest_error(const Recommendation& found) {
@@ -107,20 +107,20 @@ nlohmann::json difference_json(const std::optional<Difference>& difference) {
 }
 
 nlohmann::json plan_json(const CaseRecord& record) {
-  nlohmann::json plan{{"strategy", record.strategy},
-                      {"groups", record.plan.ends().size()},
-                      {"status", name_of(record.status)},
-                      {"reason", record.reason},
-                      {"predicted_ns", or_null(record.predicted_ns)},
+  nlohmann::json plan{{"strategy", record.choice.strategy},
+                      {"groups", record.planned.plan.ends().size()},
+                      {"status", name_of(record.outcome.status)},
+                      {"reason", record.outcome.reason},
+                      {"predicted_ns", or_null(record.predicted.step_ns)},
                       {"median_ns", nullptr},
                       {"low_ns", nullptr},
                       {"high_ns", nullptr},
                       {"prediction_error", or_null(prediction_error(record))},
-                      {"flags", record.flags}};
-  if (record.summary) {
-    plan["median_ns"] = record.summary->median;
-    plan["low_ns"] = record.summary->interval.low;
-    plan["high_ns"] = record.summary->interval.high;
+                      {"flags", record.outcome.flags.names()}};
+  if (record.timed.summary) {
+    plan["median_ns"] = record.timed.summary->median;
+    plan["low_ns"] = record.timed.summary->interval.low;
+    plan["high_ns"] = record.timed.summary->interval.high;
   }
   return plan;
 }
@@ -133,7 +133,7 @@ std::string plan_line(const Recommendation& recommendation, const Recommendation
                            recommendation.verdict == Verdict::kUnknown ||
                            !distrust_causes(*recommendation.advised).empty();
   return fit_to_terminal(fmt::format("Plan:   {} (the buckets of {}{})\n", files.plan.string(),
-                                     recommendation.advised->strategy,
+                                     recommendation.advised->choice.strategy,
                                      is_unproven ? ", not proven to be the best" : ""));
 }
 
@@ -143,7 +143,7 @@ std::string plan_uses_text(const Recommendation& recommendation, const Recommend
       "To train with the plan:\n"
       "- any PyTorch: give it to load_plan() of mergewise_torch (docs/pytorch.md)\n"
       "- Horovod: mergewise plan --profile {} --strategy {} --export horovod\n",
-      shell_word(files.profile), recommendation.advised->strategy);
+      shell_word(files.profile), recommendation.advised->choice.strategy);
 }
 
 nlohmann::json recommendation_json(const Recommendation& recommendation,
@@ -165,7 +165,7 @@ nlohmann::json recommendation_json(const Recommendation& recommendation,
                       {"trust_for_a_cluster", recommendation.flags.empty()},
                       {"trust", *recommendation.trust},
                       {"low_power", text_or_null(recommendation.low_power)},
-                      {"flags", recommendation.flags},
+                      {"flags", recommendation.flags.names()},
                       {"plans", nlohmann::json::array()},
                       {"plan", nullptr},
                       {"profile", files.profile.string()},
@@ -176,15 +176,15 @@ nlohmann::json recommendation_json(const Recommendation& recommendation,
     json["compress_call"] = compressing_call(recommendation.compressor);
   }
   if (!measured.empty()) {
-    json["fastest"] = measured[0].strategy;
+    json["fastest"] = measured[0].choice.strategy;
     json["largest_prediction_error"] = largest_error(recommendation);
   }
   if (recommendation.advised) {
-    json["advised"] = recommendation.advised->strategy;
+    json["advised"] = recommendation.advised->choice.strategy;
     json["plan"] = files.plan.string();
     json["bucket_cap_mb_list"] = in_mebibytes(recommendation.caps);
   }
-  if (measured.size() > 1) json["runner_up"] = measured[1].strategy;
+  if (measured.size() > 1) json["runner_up"] = measured[1].choice.strategy;
   for (const auto* part : {&measured, &recommendation.failed, &recommendation.left_out}) {
     for (const CaseRecord& record : *part) json["plans"].push_back(plan_json(record));
   }

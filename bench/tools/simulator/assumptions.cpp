@@ -79,7 +79,7 @@ std::string doubt_of(const Simulation& simulation, const SimulatedWorkload& work
 
 CaseRecord as_described(CaseRecord record, const Job& job, const StepFit& fit) {
   if (job.network && job.network->is_measured && job.network->fitted_network && fit.finds_rate)
-    record.gbps = 0;
+    record.job.gbps = 0;
   return record;
 }
 

@@ -26,7 +26,8 @@ PeakMemory peak_of(const CaseRecord& record, const MergePlan& plan,
   const Profile& profile = workload.profile;
   if (plan.sharding) return fsdp_memory(workload, *plan.sharding);
   if (plan.sharded_update)
-    return zero_memory(profile, kept_activations(workload, false), record.ranks, plan.zero_waits);
+    return zero_memory(profile, kept_activations(workload, false), record.job.ranks,
+                       plan.zero_waits);
   return ddp_memory(workload);
 }
 
@@ -36,10 +37,11 @@ PeakMemory fitted_peak(CaseRecord& record, const MergePlan& plan, const Simulate
                        const KernelDevice& device) {
   PeakMemory memory = peak_of(record, plan, workload);
   memory.available = device.memory_bytes;
-  if (lacks_zero_waits(plan) && record.ranks > 1 && memory.exceeds_gpu()) {
-    memory = zero_memory(workload.profile, kept_activations(workload, false), record.ranks, true);
+  if (lacks_zero_waits(plan) && record.job.ranks > 1 && memory.exceeds_gpu()) {
+    memory =
+        zero_memory(workload.profile, kept_activations(workload, false), record.job.ranks, true);
     memory.available = device.memory_bytes;
-    record.flags.emplace_back(kGatherNotCounted);
+    record.outcome.flags.add(Flag::kGatherNotCounted);
   }
   return memory;
 }
@@ -83,26 +85,26 @@ PeakMemory fsdp_memory(const SimulatedWorkload& workload, const Sharding& shardi
 PeakMemory rule_memory(const SimulatedWorkload& workload, const MergePlan& plan, int ranks,
                        const KernelDevice& device) {
   CaseRecord record;
-  record.ranks = ranks;
+  record.job.ranks = ranks;
   return fitted_peak(record, plan, workload, device);
 }
 
 void check_memory_fit(CaseRecord& record, const MergePlan& plan, const SimulatedWorkload& workload,
                       const KernelDevice& device) {
   const PeakMemory memory = fitted_peak(record, plan, workload, device);
-  if (memory.exceeds_gpu()) record.flags.emplace_back(kExceedsMemory);
-  if (memory.exceeds_gpu() || !memory.lower_bound) record.memory = memory;
+  if (memory.exceeds_gpu()) record.outcome.flags.add(Flag::kExceedsMemory);
+  if (memory.exceeds_gpu() || !memory.lower_bound) record.predicted.memory = memory;
 }
 
 std::string memory_warning(std::span<const CaseRecord> cases) {
   std::string text;
   if (const auto first = std::ranges::find_if(cases, exceeds_memory); first != cases.end()) {
-    const PeakMemory& memory = first->memory.value();
+    const PeakMemory& memory = first->predicted.memory.value();
     text += wrapped_line(fmt::format(
         "{} of {} cannot fit into the GPU's memory: {} with {} needs {}{} with Adam, and the GPU "
         "has {}.",
         std::ranges::count_if(cases, exceeds_memory), counted(std::ssize(cases), "case"),
-        first->workload, first->strategy, memory.lower_bound ? "at least " : "",
+        first->job.model, first->choice.strategy, memory.lower_bound ? "at least " : "",
         gib_text(memory.needed()), gib_text(static_cast<double>(memory.available.value()))));
   }
   if (std::ranges::any_of(cases, lacks_mixed_precision))

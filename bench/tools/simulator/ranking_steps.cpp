@@ -22,13 +22,12 @@ std::tuple<bool, double> risk_of(const CaseRecord& record, const StepPair& basel
 // Returns a case that was planned without the slowdown as a case of the model that has it, like
 // `slowed`. Its memory, bytes and flags follow from the plan alone.
 CaseRecord under_slowdown(CaseRecord record, const CaseRecord& slowed, const TimeModel& model) {
-  record.without_slowdown_ns = record.predicted_ns;
-  record.predicted = predict(model, record.plan);
-  record.predicted_ns = record.predicted.iteration_ns;
+  record.predicted.without_slowdown_ns = record.predicted.step_ns;
+  record.predicted.set_timeline(predict(model, record.planned.plan));
   if (slowed.predicted.spans.empty()) record.predicted.spans = std::vector<Span>();
-  record.optimal_ns = slowed.optimal_ns;
-  record.optimal_ends = slowed.optimal_ends;
-  record.bound_ns = slowed.bound_ns;
+  record.predicted.optimal_ns = slowed.predicted.optimal_ns;
+  record.predicted.optimal_ends = slowed.predicted.optimal_ends;
+  record.predicted.bound_ns = slowed.predicted.bound_ns;
   return record;
 }
 
@@ -63,7 +62,9 @@ UnslowedScenario::UnslowedScenario(const Scenario& slowed)
 
 void keep_safer_plans(std::span<CaseRecord> records, std::span<const CaseRecord> unslowed,
                       const Scenario& scenario) {
-  const auto is_planned = [](const CaseRecord& record) { return record.predicted_ns.has_value(); };
+  const auto is_planned = [](const CaseRecord& record) {
+    return record.predicted.step_ns.has_value();
+  };
   if (std::ranges::none_of(records, is_planned)) return;
   const TimeModel slowed_model(profile_of(scenario));
   const TimeModel unslowed_model(profile_of(UnslowedScenario(scenario).scenario()));
@@ -74,11 +75,12 @@ void keep_safer_plans(std::span<CaseRecord> records, std::span<const CaseRecord>
     if (!is_planned(record)) continue;
     // DDP's buckets may be ranges of another order of the tensors than the models here have, but
     // they never depend on times.
-    const bool has_one_plan = record.plan == unslowed[i].plan;
-    record.without_slowdown_ns =
-        has_one_plan ? unslowed[i].predicted_ns : predict_iteration(unslowed_model, record.plan);
+    const bool has_one_plan = record.planned.plan == unslowed[i].planned.plan;
+    record.predicted.without_slowdown_ns =
+        has_one_plan ? unslowed[i].predicted.step_ns
+                     : predict_iteration(unslowed_model, record.planned.plan);
     if (!has_one_plan && is_planned(unslowed[i])) with_two_plans.push_back(i);
-    if (!baseline && is_default_ddp(record)) baseline = steps_of(record);
+    if (!baseline && is_default_ddp(record.choice)) baseline = steps_of(record);
   }
   for (const std::size_t i : with_two_plans) {
     CaseRecord other = under_slowdown(unslowed[i], records[i], slowed_model);
@@ -90,9 +92,9 @@ void keep_safer_plans(std::span<CaseRecord> records, std::span<const CaseRecord>
 void complete_baseline(std::span<CaseRecord> records, const Simulation& simulation,
                        const Scenario& scenario) {
   for (CaseRecord& record : records) {
-    if (!record.predicted_ns || !is_default_ddp(record)) continue;
-    record.with_hook = hook_step(simulation, scenario);
-    record.assumed = open_assumptions(resolve_job(simulation, scenario), simulation);
+    if (!record.predicted.step_ns || !is_default_ddp(record.choice)) continue;
+    record.predicted.with_hook = hook_step(simulation, scenario);
+    record.predicted.assumed = open_assumptions(resolve_job(simulation, scenario), simulation);
   }
 }
 
@@ -107,14 +109,14 @@ void flag_unequal_cases(std::span<CaseRecord> records, const Simulation& simulat
   const bool computes_in_fp32 = profile.param_dtype.value_or(DType::kFloat32) == DType::kFloat32;
   for (CaseRecord& record : records) {
     if (computes_in_fp32 && gathers_16_bit_weights(record))
-      record.flags.emplace_back(kNeedsMixedPrecision);
-    const bool is_ranked_fsdp = simulation.ranks_clusters && record.plan.sharding;
+      record.outcome.flags.add(Flag::kNeedsMixedPrecision);
+    const bool is_ranked_fsdp = simulation.ranks_clusters && record.planned.plan.sharding;
     if (!is_ranked_fsdp) continue;
-    const Sharding& sharding = *record.plan.sharding;
-    if (size_of(sharding.reduce_dtype) < size_of(record.grad_dtype))
-      record.flags.emplace_back(kRoundsGradients);
+    const Sharding& sharding = *record.planned.plan.sharding;
+    if (size_of(sharding.reduce_dtype) < size_of(record.job.grad_dtype))
+      record.outcome.flags.add(Flag::kRoundsGradients);
     if (profile.accumulation > 1 && sharding.gradient_sync != GradientSync::kLast)
-      record.flags.emplace_back(kSendsEachMicroBatch);
+      record.outcome.flags.add(Flag::kSendsEachMicroBatch);
   }
 }
 

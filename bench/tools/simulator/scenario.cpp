@@ -176,33 +176,34 @@ SimulatedWorkload at_requested_ratio(Scenario scenario, const RatioRule& rule) {
 CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) {
   CaseRecord record;
   const SimulatedWorkload& workload = *scenario.workload;
-  record.workload = workload.profile.name;
-  record.batch = workload.batch;
-  record.ratio_fit = workload.ratio;
-  record.grad_dtype = workload.profile.grad_dtype;
-  record.times = workload.times;
-  record.times_from = workload.times_from;
-  record.strategy = strategy.id;
+  record.job.model = workload.profile.name;
+  record.job.batch = workload.batch;
+  record.job.ratio_fit = workload.ratio;
+  record.job.grad_dtype = workload.profile.grad_dtype;
+  record.job.times = workload.times;
+  record.job.times_from = workload.times_from;
+  record.choice.strategy = strategy.id;
   const auto planner = make_strategy(strategy.id);
-  record.options = planner->recorded(strategy.options);
-  record.named_options = strategy.named_options();
-  record.within_optimal = planner->within_optimal(record.options);
-  record.compressor = label_of(*scenario.compressor);
-  record.ranks = scenario.ranks;
-  record.accelerator = workload.accelerator;
+  record.choice.options = planner->recorded(strategy.options);
+  record.choice.named_options = strategy.named_options();
+  record.predicted.within_optimal = planner->within_optimal(record.choice.options);
+  record.set.compressor = label_of(*scenario.compressor);
+  record.job.ranks = scenario.ranks;
+  record.job.accelerator = workload.accelerator;
   if (scenario.network != nullptr) {
-    record.cluster = scenario.network->cluster.name;
-    record.gbps = scenario.network->gbps;
-    if (record.gbps > 0) record.latency_us = scenario.network->cluster.network.alpha_ns / 1e3;
-    record.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
+    record.job.cluster = scenario.network->cluster.name;
+    record.job.gbps = scenario.network->gbps;
+    if (record.job.gbps > 0)
+      record.job.latency_us = scenario.network->cluster.network.alpha_ns / 1e3;
+    record.job.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
   } else if (workload.link) {
-    record.cluster = kLinkOfARun;
-    record.gbps = workload.link->gbps;
-    record.latency_us = workload.link->a_us;
+    record.job.cluster = kLinkOfARun;
+    record.job.gbps = workload.link->gbps;
+    record.job.latency_us = workload.link->a_us;
   }
   if (const KernelDevice* device = modeled_on(scenario)) {
-    record.compression_modelled_on = device->name;
-    record.flags.emplace_back("compression_modelled");
+    record.set.compression_modelled_on = device->name;
+    record.outcome.flags.add(Flag::kCompressionModeled);
   }
   record.compute_alone_ns = compute_alone(workload.profile);
   return record;

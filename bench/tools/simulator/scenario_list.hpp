@@ -11,7 +11,7 @@
 namespace mergewise {
 
 /// Identifies one workload on one cluster with one number of ranks.
-using JobKey = std::tuple<const SimulatedWorkload*, const SimulatedNetwork*, int>;
+using JobInputs = std::tuple<const SimulatedWorkload*, const SimulatedNetwork*, int>;
 
 /// What is planned for one workload under one compressor.
 struct CompressorCases {
@@ -32,7 +32,7 @@ class ScenarioList {
   void scale_to_ratios(const RatioRule& rule);
 
   std::vector<std::vector<CompressorCases>> cases_;  // of each workload
-  std::map<std::pair<JobKey, const ChoiceConfig*>, SimulatedWorkload> scaled_;
+  std::map<std::pair<JobInputs, const ChoiceConfig*>, SimulatedWorkload> scaled_;
   std::vector<Scenario> scenarios_;
 };
 

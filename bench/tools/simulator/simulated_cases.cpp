@@ -6,8 +6,8 @@
 namespace mergewise {
 
 bool same_workload(const CaseRecord& a, const CaseRecord& b) {
-  return a.workload_key() == b.workload_key() && a.accelerator == b.accelerator &&
-         a.compressor == b.compressor;
+  return of_workload_entry(key_of(a.job)) == of_workload_entry(key_of(b.job)) &&
+         a.job.accelerator == b.job.accelerator && a.set.compressor == b.set.compressor;
 }
 
 SimulatedCases cases_in(SimulatedCases cases, const JobRanking& scenario) {

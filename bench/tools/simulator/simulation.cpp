@@ -96,11 +96,11 @@ void require_optimum(const TimeModel& model, std::optional<Nanoseconds> optimal)
 void require_published(const CaseRecord& record, const Scenario& scenario, const TimeModel& model) {
   if (scenario.network == nullptr || !scenario.network->cluster.published()) return;
   for (const Collective collective :
-       make_strategy(record.strategy)->collectives(model, record.options)) {
+       make_strategy(record.choice.strategy)->collectives(model, record.choice.options)) {
     if (model.has_cost(collective)) continue;
     const std::string user = model.wire().spec().bits != 0
                                  ? fmt::format("compressor '{}'", model.wire().compressor())
-                                 : fmt::format("strategy '{}'", record.strategy);
+                                 : fmt::format("strategy '{}'", record.choice.strategy);
     throw ObstacleError(
         {.problem = fmt::format(
              "cluster '{}' has no published cost of '{}' between {} GPUs, which {} needs",
@@ -155,42 +155,42 @@ bool sends_unmeasured(const MergePlan& plan, const TimeModel& model, const Scena
 
 void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
           const TimeModel& model, Optima& optima, bool compact) {
-  record.optimal_ns = optima.of(record.options);
-  record.bound_ns = optima.bound();
+  record.predicted.optimal_ns = optima.of(record.choice.options);
+  record.predicted.bound_ns = optima.bound();
   try {
     require_published(record, scenario, model);
-    if (record.strategy == "optimal") require_optimum(model, record.optimal_ns);
-    const auto shard_ranks = replica_size(record.strategy, given, scenario.ranks);
+    if (record.choice.strategy == "optimal") require_optimum(model, record.predicted.optimal_ns);
+    const auto shard_ranks = replica_size(record.choice.strategy, given, scenario.ranks);
     if (shard_ranks && scenario.network != nullptr) {
       require_mesh(scenario.network->cluster, scenario.ranks, *shard_ranks);
     }
-    PlannedCase planned = plan_case(record.strategy, given, model, optima);
+    PlannedCase planned = plan_case(record.choice.strategy, given, model, optima);
     if (planned.plan.sharding) {
       require_arithmetic(*planned.plan.sharding, *scenario.workload);
-      record.traffic = predict_fsdp(model, planned.plan, false).traffic;
+      record.planned.traffic = predict_fsdp(model, planned.plan, false).traffic;
     }
     record.compute_alone_ns = model.accumulating() + model.forward() +
                               model.ready(model.tensor_count() - 1) +
                               update_time(model, planned.plan);
-    record.sent_bytes = sent_bytes(planned.plan, model, scenario, record.traffic);
-    record.status = CaseStatus::kOk;
-    record.options = std::move(planned.options);
-    record.predicted = std::move(planned.timeline);
-    record.predicted_ns = record.predicted.iteration_ns;
-    if (sends_more(planned.plan, model, scenario.ranks)) record.flags.emplace_back("sends_more");
-    if (sends_unmeasured(planned.plan, model, scenario)) record.flags.emplace_back("costs_scaled");
+    record.planned.sent_bytes = sent_bytes(planned.plan, model, scenario, record.planned.traffic);
+    record.outcome.status = CaseStatus::kOk;
+    record.choice.options = std::move(planned.options);
+    record.predicted.set_timeline(std::move(planned.timeline));
+    if (sends_more(planned.plan, model, scenario.ranks)) record.outcome.flags.add(Flag::kSendsMore);
+    if (sends_unmeasured(planned.plan, model, scenario))
+      record.outcome.flags.add(Flag::kCostsScaled);
     if (const KernelDevice* gpu = gpu_of(scenario); gpu != nullptr && !scenario.workload->link) {
       check_memory_fit(record, planned.plan, *scenario.workload, *gpu);
     }
     if (compact) record.predicted.spans = std::vector<Span>();
-    if (!compact) record.plan_hash = fmt::format("{:016x}", hash(planned.plan, model));
+    if (!compact) record.planned.hash = fmt::format("{:016x}", hash(planned.plan, model));
     record.set_plan(std::move(planned.plan));
-    record.optimal_ends = optima.known_ends();
+    record.predicted.optimal_ends = optima.known_ends();
   } catch (const UnsupportedError& reason) {
-    record.options.erase("groups");  // as in a measured run
-    record.reason = reason.what();
+    record.choice.options.erase("groups");  // as in a measured run
+    record.outcome.reason = reason.what();
     if (const auto* typed = dynamic_cast<const ObstacleError*>(&reason))
-      record.obstacle = typed->obstacle();
+      record.outcome.obstacle = typed->obstacle();
   }
 }
 
@@ -240,15 +240,15 @@ class CommandRunner {
 void add_own_plan(CaseRecord& record, const ReadyPlan& own, const Scenario& scenario,
                   const TimeModel& model, Optima& optima, bool compact) {
   if (own.plan.groups.empty()) {
-    if (own.failed) record.status = CaseStatus::kFailed;
-    record.reason = own.reason;
+    if (own.failed) record.outcome.status = CaseStatus::kFailed;
+    record.outcome.reason = own.reason;
     return;
   }
-  record.not_used = join(own.notes, "; ");
-  record.strategy = kGivenPlan;
+  record.outcome.not_used = join(own.notes, "; ");
+  record.choice.strategy = kGivenPlan;
   plan(record, given_plan_options("", given_buckets(own.plan)), scenario, model, optima, compact);
-  record.strategy = record.plan.strategy = own.strategy;
-  record.options = {};
+  record.choice.strategy = record.planned.plan.strategy = own.strategy;
+  record.choice.options = {};
 }
 
 struct SimulatedScenario {
@@ -259,8 +259,8 @@ struct SimulatedScenario {
 
 void drop_plans(SimulatedScenario& simulated) {
   for (CaseRecord& record : simulated.records) {
-    record.plan = MergePlan();
-    record.optimal_ends = std::vector<std::size_t>();
+    record.planned.plan = MergePlan();
+    record.predicted.optimal_ends = std::vector<std::size_t>();
   }
 }
 
@@ -274,8 +274,8 @@ void plan_in_order_of_registration(SimulatedScenario& simulated, CaseRecord& rec
   Profile ordered = in_ddp_order(profile, true);
   plan(record, given, scenario, TimeModel(ordered), optima, compact);
   if (compact || ordered.tensors == profile.tensors) return;
-  record.profile += kReorderedKey;
-  record.optimal_ends.clear();
+  record.set.profile += kReorderedKey;
+  record.predicted.optimal_ends.clear();
   simulated.reordered = std::move(ordered);
 }
 
@@ -288,13 +288,13 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact,
     simulated.records.push_back(blank_record(scenario, strategy));
   for (const StrategyCommand& command : simulation.commands) {
     CaseRecord& record = simulated.records.emplace_back(blank_record(scenario, {kGivenPlan, {}}));
-    record.strategy = command.name;
-    record.options = {};
+    record.choice.strategy = command.name;
+    record.choice.options = {};
   }
   for (CaseRecord& record : simulated.records)
-    record.profile = compact ? workload_key(*scenario.workload) : scenario_key(scenario);
+    record.set.profile = compact ? workload_key(*scenario.workload) : scenario_key(scenario);
   const auto skip_all = [&](const std::string& reason) {
-    for (CaseRecord& record : simulated.records) record.reason = reason;
+    for (CaseRecord& record : simulated.records) record.outcome.reason = reason;
     if (!compact) simulated.profile = scenario.workload->profile;
     return simulated;
   };
@@ -312,8 +312,8 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact,
   Optima optima(model);
   for (std::size_t i = 0; i < simulated.records.size(); ++i) {
     CaseRecord& record = simulated.records[i];
-    record.set_ratio(terms);
-    if (i < strategies.size() && record.options.is_word(kFindUnused, "true")) {
+    record.set.set_ratio(terms);
+    if (i < strategies.size() && record.choice.options.is_word(kFindUnused, "true")) {
       plan_in_order_of_registration(simulated, record, strategies[i].options, scenario, profile,
                                     optima, compact);
     } else if (i < strategies.size()) {
@@ -322,9 +322,9 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact,
       add_own_plan(record, runner.plan(simulation.commands[i - strategies.size()], profile),
                    scenario, model, optima, compact);
     }
-    if (record.status == CaseStatus::kOk && record.traffic.empty()) {
-      record.topology = topology_of(scenario, profile);
-      record.compression_ns = compression_time(record.plan, profile, model);
+    if (record.outcome.status == CaseStatus::kOk && record.planned.traffic.empty()) {
+      record.set.topology = topology_of(scenario, profile);
+      record.predicted.compression_ns = compression_time(record.planned.plan, profile, model);
     }
   }
   if (observe) {

@@ -22,20 +22,19 @@ std::string line_unless_empty(const std::string& sentence) {
   return sentence.empty() ? "" : wrapped_line(sentence);
 }
 
-bool is_wasteful(const CaseRecord& record) {
-  return std::count(record.flags.begin(), record.flags.end(), "sends_more") > 0;
-}
+bool is_wasteful(const CaseRecord& record) { return record.outcome.flags.has(Flag::kSendsMore); }
 
 bool has_scaled_costs(const CaseRecord& record) {
-  return std::count(record.flags.begin(), record.flags.end(), "costs_scaled") > 0;
+  return record.outcome.flags.has(Flag::kCostsScaled);
 }
 
 // Reasons with the same fix share one footnote.
 std::string skipped_text(SimulatedCases cases) {
   std::map<Obstacle, std::size_t> obstacles;
   for (const CaseRecord& record : cases) {
-    if (record.status != CaseStatus::kSkipped) continue;
-    Obstacle obstacle = record.obstacle.value_or(Obstacle{.problem = record.reason});
+    if (record.outcome.status != CaseStatus::kSkipped) continue;
+    Obstacle obstacle =
+        record.outcome.obstacle.value_or(Obstacle{.problem = record.outcome.reason});
     // Without the profile's name, an obstacle that all workloads have is given once.
     if (!obstacle.profile.empty())
       obstacle = {"", "the workload " + obstacle.problem, obstacle.fix};
@@ -58,8 +57,9 @@ std::string skipped_text(SimulatedCases cases) {
 std::string slowdown_text(SimulatedCases cases) {
   double largest = 0;
   for (const CaseRecord& record : cases) {
-    const Timeline& step = record.predicted;
-    if (step.iteration_ns > 0) largest = std::max(largest, step.slowdown_ns / step.iteration_ns);
+    const Prediction& predicted = record.predicted;
+    if (predicted.step_ns > 0)
+      largest = std::max(largest, predicted.parts.slowdown_ns / predicted.step_ns.value());
   }
   if (largest < 0.01) return "";
   return fmt::format("Hidden communication slows down compute, by up to {:.0f} % of the step.\n",
@@ -70,7 +70,8 @@ std::string slowdown_text(SimulatedCases cases) {
 
 std::string scenario_text(const CaseRecord& record) {
   return fmt::format("{}{}, compressor {}", setting_label(record),
-                     record.cluster.empty() ? ", the profile's own costs" : "", record.compressor);
+                     record.job.cluster.empty() ? ", the profile's own costs" : "",
+                     record.set.compressor);
 }
 
 std::string case_remarks(const CaseRecord& record, const CaseRow& row) {
@@ -79,18 +80,19 @@ std::string case_remarks(const CaseRecord& record, const CaseRow& row) {
   if (rounds_gradients(record)) remarks.emplace_back("lossy");
   if (!is_ranked(record)) remarks.emplace_back("not ranked");
   std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
-  if (std::ranges::count(record.flags, kSearchLimitFlag) > 0) remarks.emplace_back("search limit");
+  if (record.outcome.flags.has(Flag::kSearchLimit)) remarks.emplace_back("search limit");
   if (has_scaled_costs(record)) remarks.emplace_back("costs scaled");
-  if (!record.not_used.empty()) remarks.push_back(record.not_used);
+  if (!record.outcome.not_used.empty()) remarks.push_back(record.outcome.not_used);
   if (is_wasteful(record)) remarks.emplace_back("sends more than none");
   // Such a plan comes from a stored result, and its time is not that of FSDP2.
-  if (record.plan.kind() == PlanKind::kSharded) remarks.emplace_back("simple schedule");
+  if (record.planned.plan.kind() == PlanKind::kSharded) remarks.emplace_back("simple schedule");
   return join(remarks);
 }
 
 std::string topology_text(SimulatedCases cases) {
-  const auto flat = std::ranges::count(cases, "flat", &CaseRecord::topology);
-  const auto hierarchical = std::ranges::count(cases, "hierarchical", &CaseRecord::topology);
+  const auto topology = [](const CaseRecord& record) { return record.set.topology; };
+  const auto flat = std::ranges::count(cases, "flat", topology);
+  const auto hierarchical = std::ranges::count(cases, "hierarchical", topology);
   if (flat + hierarchical == 0) return "";
   if (hierarchical == 0) return "The quantized exchange is flat, among all ranks.\n";
   return wrapped_line(fmt::format(
@@ -111,9 +113,9 @@ std::string modeled_costs_sentence(SimulatedCases cases) {
   std::set<std::string> compressors;
   std::set<std::string> accelerators;
   for (const CaseRecord& record : cases) {
-    if (record.compression_modelled_on.empty()) continue;
-    compressors.insert(record.compressor);
-    accelerators.insert(record.compression_modelled_on);
+    if (record.set.compression_modelled_on.empty()) continue;
+    compressors.insert(record.set.compressor);
+    accelerators.insert(record.set.compression_modelled_on);
   }
   if (compressors.empty()) return "";
   return fmt::format(

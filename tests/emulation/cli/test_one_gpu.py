@@ -67,15 +67,6 @@ def test_plans_on_streams_of_two_priorities_are_verified_in_turns(machine, graph
     assert [(case["verified"], "high_priority_stream" in case) for case in cases] == [(True, True), (True, False)]
 
 
-def test_a_run_of_an_earlier_release_resumes_with_the_priority_that_replaced_its_own(machine):
-    keys = {"link": LINK, "nccl": {"max_ctas": 1}}
-    machine.run(**keys, compute={"priority": "equal"})
-    earlier = machine.result()
-    assert "priority" in machine.run("--resume", **keys, compute={"priority": "own"}, status=2)
-    (machine.directory / "result.json").write_text(json.dumps(earlier | {"method": 8}))
-    assert "resuming after 1 finished" in machine.run("--resume", **keys, compute={"priority": "own"})
-
-
 def test_real_work_runs_in_bf16_with_copied_buffers(machine):
     machine.run(compute={"mode": "gemm", "precision": "bf16"}, buffers="copy")
     assert machine.verified() == {("wfbp", "none")}

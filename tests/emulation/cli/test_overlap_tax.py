@@ -78,3 +78,13 @@ def test_a_sweep_that_would_mislead_is_rejected(machine, keywords, message):
 
 def test_one_rank_without_a_link_has_nothing_to_sweep(machine):
     assert "skipped: not used because one rank sends nothing" in machine.run(nccl_sweep=[{"max_ctas": 2}])
+
+
+def test_resuming_keeps_what_only_gpus_record(machine):
+    keys = {"ranks": [2], "graphs": True, "activity": True, "nccl_sweep": [{"max_ctas": 2}]}
+    machine.run(**keys)
+    before = machine.result()
+    assert all(case["launches"] and case["account"] and case["sweep"] for case in before["cases"])
+    machine.run("--resume", **keys)
+    after = machine.result()
+    assert after.pop("resumed") and after == before

@@ -191,7 +191,7 @@ def test_the_pairs_of_the_config_cluster_run_with_a_tiny_model(machine):
         *product(("wfbp", "single", "ddp", "tuned", "mg_wfbp", "mergecomp", "optimal", "robust"), ("none", "int8")),
         *((strategy, "topk") for strategy in ("ddp", "mg_wfbp", "omgs", "mergecomp")),
     }
-    assert machine.result()["conclusion"] == []
+    assert machine.result()["verdict"]["headlines"] == []
 
 
 def test_a_slowed_link_keeps_the_sums_of_a_repeated_run(machine):

@@ -169,17 +169,17 @@ class MeasuredAdvice : public ::testing::Test {
   CaseRecord& add(const std::vector<std::size_t>& ends, double ms, double spread = 0.002,
                   const char* compressor = "none") {
     CaseRecord& record = result_.cases.emplace_back();
-    record.ranks = 2;
-    record.status = CaseStatus::kOk;
-    record.compressor = compressor;
-    record.plan = plan_from_ends("", ends);
-    record.predicted_ns = 1e6 * ms;
+    record.job.ranks = 2;
+    record.outcome.status = CaseStatus::kOk;
+    record.set.compressor = compressor;
+    record.planned.plan = plan_from_ends("", ends);
+    record.predicted.step_ns = 1e6 * ms;
     for (int i = 0; i < 30; ++i) {
       const double noise = static_cast<double>(random_.below(2001)) / 1000 - 1;
-      record.samples_ns.push_back(1e6 * ms * (1 + spread * noise));
+      record.timed.samples_ns.push_back(1e6 * ms * (1 + spread * noise));
     }
-    record.block = 3;
-    record.summary = summarize(record.samples_ns, record.block, 1);
+    record.timed.block = 3;
+    record.timed.summary = summarize(record.timed.samples_ns, record.timed.block, 1);
     return record;
   }
   [[nodiscard]] SettingAdvice advice() const { return advise_on(result_).at(0); }
@@ -210,11 +210,11 @@ TEST_F(MeasuredAdvice, RarelyFollowsNoiseAndFindsAPlantedGain) {
 }
 
 TEST_F(MeasuredAdvice, ATieGoesToRobustButNoLossDoes) {
-  add({1, 4}, 100, 0).strategy = "ddp";
-  add({4}, 90, 0).strategy = "optimal";
-  add({1, 2, 4}, 90.5, 0).strategy = "robust";
+  add({1, 4}, 100, 0).choice.strategy = "ddp";
+  add({4}, 90, 0).choice.strategy = "optimal";
+  add({1, 2, 4}, 90.5, 0).choice.strategy = "robust";
   EXPECT_THAT(advice().headline, HasSubstr("`robust` saves 9.5 %"));
-  add({2, 4}, 85, 0).strategy = "mg_wfbp";
+  add({2, 4}, 85, 0).choice.strategy = "mg_wfbp";
   EXPECT_THAT(advice().headline, HasSubstr("`mg_wfbp` saves 15.0 %"));
 }
 
@@ -229,18 +229,18 @@ TEST_F(MeasuredAdvice, ANoisySimpleSettingDoesNotDisplaceAProvenOne) {
 
 TEST_F(MeasuredAdvice, OffersNoPlanThatDdpCannotRun) {
   add({1, 4}, 100);
-  add({4}, 50).plan.groups[0].release = NotBefore{1};
-  add({2, 4}, 50).sweep = "max_ctas=4";
+  add({4}, 50).planned.plan.groups[0].release = NotBefore{1};
+  add({2, 4}, 50).choice.sweep = "max_ctas=4";
   EXPECT_THAT(advice().action, HasSubstr("no other buckets that DDP can use were measured"));
 }
 
 TEST_F(MeasuredAdvice, DoubtsOnlyTheCasesThatItRestsOn) {
   add({1, 4}, 100);
-  add({1, 4}, 40, 0.002, "topk").flags = {"machine_bound"};
+  add({1, 4}, 40, 0.002, "topk").outcome.flags = {Flag::kMachineBound};
   CaseRecord& int8 = add({1, 4}, 60, 0.002, "int8");
   EXPECT_EQ(advice().code, "mergewise.compress_gradients(model, \"int8\")");
   EXPECT_EQ(advice().doubt, "");
-  int8.flags = {"unstable"};
+  int8.outcome.flags = {Flag::kUnstable};
   EXPECT_THAT(advice().doubt, HasSubstr("did not settle"));
 }
 
@@ -264,13 +264,13 @@ TEST_F(MeasuredAdvice, UndecidedBucketsKeepTheLineOfTheChosenCompressor) {
 TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
   add({1, 4}, 100, 0);
   CaseRecord& rival = add({4}, 60, 0);
-  rival.strategy = "mg_wfbp";
-  rival.summary->count = 4;
+  rival.choice.strategy = "mg_wfbp";
+  rival.timed.summary->count = 4;
   EXPECT_EQ(advice().headline,
             "Undecided: `mg_wfbp` was 40.0 % faster, but 4 samples are too few.");
   EXPECT_THAT(advice().action, HasSubstr("--samples"));
   EXPECT_FALSE(advice().choice.advised);
-  rival.stopped = "budget";
+  rival.timed.stopped = "budget";
   EXPECT_THAT(advice().action, HasSubstr("--budget"));
   add({2, 4}, 90, 0);
   EXPECT_EQ(advice().outcome, AdviceOutcome::kBuckets);
@@ -280,29 +280,30 @@ TEST_F(MeasuredAdvice, FewSamplesAreUndecided) {
 TEST_F(MeasuredAdvice, ARivalWithoutATimeIsUndecided) {
   add({1, 4}, 100);
   CaseRecord& rival = add({1, 4}, 50, 0, "int8");
-  rival.status = CaseStatus::kPartial;
-  rival.summary.reset();
+  rival.outcome.status = CaseStatus::kPartial;
+  rival.timed.summary.reset();
   EXPECT_THAT(advice().headline, HasSubstr("int8 was not measured, and is predicted to be 50.0 %"));
-  rival.compressor = "none";  // Its plan is now the baseline's.
+  rival.set.compressor = "none";  // Its plan is now the baseline's.
   EXPECT_EQ(advice().outcome, AdviceOutcome::kKeep);
-  rival.plan = {};
+  rival.planned.plan = {};
   EXPECT_THAT(advice().action, HasSubstr("--budget"));
-  rival.status = CaseStatus::kFailed;
+  rival.outcome.status = CaseStatus::kFailed;
   EXPECT_THAT(advice().action, HasSubstr("fix that failure"));
 }
 
 TEST_F(MeasuredAdvice, ADisturbedRivalThatShouldWinIsUndecided) {
   add({1, 4}, 100);
   CaseRecord& rival = add({4}, 110);
-  rival.predicted_ns = 80e6;
+  rival.predicted.step_ns = 80e6;
   EXPECT_EQ(advice().outcome, AdviceOutcome::kKeep);
-  rival.flags = {"machine_bound"};
+  rival.outcome.flags = {Flag::kMachineBound};
   EXPECT_EQ(advice().outcome, AdviceOutcome::kUndecided);
 }
 
 TEST_F(MeasuredAdvice, NamesTheStrategiesAndALargerGainThatItDoesNotAdvise) {
   add({1, 4}, 100, 0);
-  for (const char* strategy : {"optimal", "omgs", "mg_wfbp"}) add({4}, 97, 0).strategy = strategy;
+  for (const char* strategy : {"optimal", "omgs", "mg_wfbp"})
+    add({4}, 97, 0).choice.strategy = strategy;
   add({1, 4}, 40, 0, "topk");
   EXPECT_EQ(advice().notes.at(0), "The buckets are those of `mg_wfbp`, `omgs` and `optimal`.");
   EXPECT_THAT(advice_json(std::vector(2, advice())).at("headline").get<std::string>(),

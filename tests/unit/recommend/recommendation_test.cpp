@@ -28,26 +28,27 @@ const RecommendationFiles kFiles{"out/plan.json", "out/profile.json", "out/resul
 CaseRecord measured(const std::string& strategy, Nanoseconds median, double spread = 0.002,
                     std::vector<std::size_t> ends = {1, 2, 3}) {
   CaseRecord record;
-  record.strategy = strategy;
-  record.status = CaseStatus::kOk;
-  record.plan = plan_from_ends(strategy, ends);
+  record.choice.strategy = strategy;
+  record.outcome.status = CaseStatus::kOk;
+  record.planned.plan = plan_from_ends(strategy, ends);
   SplitMix64 random(ends.size());
   for (int i = 0; i < 20; ++i) {
     const double off = spread * static_cast<double>(random.below(1001)) / 1000;
-    record.samples_ns.insert(record.samples_ns.end(), {median * (1 - off), median * (1 + off)});
+    record.timed.samples_ns.insert(record.timed.samples_ns.end(),
+                                   {median * (1 - off), median * (1 + off)});
   }
-  record.summary = summarize(record.samples_ns, kBlock, 1);
-  record.block = kBlock;
-  record.predicted_ns = median;
+  record.timed.summary = summarize(record.timed.samples_ns, kBlock, 1);
+  record.timed.block = kBlock;
+  record.predicted.step_ns = median;
   return record;
 }
 
 CaseRecord failed(const std::string& strategy) {
   CaseRecord record;
-  record.strategy = strategy;
-  record.status = CaseStatus::kFailed;
-  record.reason = "element 3 is wrong";
-  record.plan = plan_from_ends(strategy, {3});
+  record.choice.strategy = strategy;
+  record.outcome.status = CaseStatus::kFailed;
+  record.outcome.reason = "element 3 is wrong";
+  record.planned.plan = plan_from_ends(strategy, {3});
   return record;
 }
 
@@ -69,12 +70,12 @@ TEST(Recommendation, MergesWhereThatSavesMoreThanNoise) {
   EXPECT_NEAR(found.saved->part, 0.08, 0.001);
   EXPECT_LT(found.saved->interval.low, 0.08);
   EXPECT_GT(found.saved->interval.high, 0.08);
-  EXPECT_EQ(found.measured[0].strategy, "ddp");
+  EXPECT_EQ(found.measured[0].choice.strategy, "ddp");
   EXPECT_THAT(words_of(found),
               AllOf(HasSubstr("merge as ddp: 2 buckets, saves 8.0 ms (8.0 to 8.1 ms)"),
                     HasSubstr("(92.0 ms instead of 100.0 ms)"), HasSubstr("out/plan.json"),
                     HasSubstr("--strategy ddp --export horovod")));
-  EXPECT_EQ(found.measured[1].strategy, "single");
+  EXPECT_EQ(found.measured[1].choice.strategy, "single");
   EXPECT_TRUE(found.runner_up_slower->matters());
 }
 
@@ -117,17 +118,17 @@ TEST(Recommendation, SaysThatLessThanOnePercentIsNoDifferenceHoweverSure) {
 TEST(Recommendation, OfATieTheFirstStrategyWins) {
   const auto even = of({measured("wfbp", 90e6), measured("ddp", 90e6), measured("single", 90e6)});
   EXPECT_EQ(even.verdict, Verdict::kNoDifference);
-  EXPECT_EQ(even.measured[0].strategy, "wfbp");
+  EXPECT_EQ(even.measured[0].choice.strategy, "wfbp");
   const auto merged =
       of({measured("wfbp", 100e6), measured("ddp", 90e6), measured("optimal", 90e6)});
-  EXPECT_EQ(merged.measured[0].strategy, "ddp");
+  EXPECT_EQ(merged.measured[0].choice.strategy, "ddp");
   EXPECT_FALSE(merged.runner_up_slower->distinguishable());
   EXPECT_FALSE(merged.runner_up_slower->matters());
 }
 
 TEST(Recommendation, MakesNoDifferenceWhereAllPlansAreTheSame) {
   CaseRecord other = failed("single");
-  other.status = CaseStatus::kSkipped;
+  other.outcome.status = CaseStatus::kSkipped;
   const auto found = of({measured("wfbp", 100e6), other});
   EXPECT_EQ(found.verdict, Verdict::kNoDifference);
   EXPECT_THAT(words_of(found), HasSubstr("every strategy makes the same plan"));
@@ -156,7 +157,7 @@ TEST(Recommendation, HasTheDoubtsOfTheResult) {
   std::vector cases{measured("wfbp", 100e6, 0.4), measured("ddp", 97e6, 0.4, {1, 3})};
   EXPECT_THAT(of(cases).low_power, ::testing::StartsWith("Too noisy to rank"));
   EXPECT_TRUE(recommendation_json(of(cases), kFiles)["low_power"].is_string());
-  cases[0].flags = {"unstable"};
+  cases[0].outcome.flags = {Flag::kUnstable};
   EXPECT_THAT(
       of(cases).trust->value("text", ""),
       AllOf(::testing::StartsWith("Do not trust the time of `wfbp`:"), HasSubstr("run again")));
@@ -165,9 +166,9 @@ TEST(Recommendation, HasTheDoubtsOfTheResult) {
 
 TEST(Recommendation, SaysHowFarThePredictionsWereOff) {
   CaseRecord best = measured("ddp", 90e6);
-  best.predicted_ns = 81e6;
+  best.predicted.step_ns = 81e6;
   CaseRecord alone = measured("wfbp", 100e6);
-  alone.predicted_ns = 125e6;
+  alone.predicted.step_ns = 125e6;
   const auto json = recommendation_json(of({alone, best}), kFiles);
   EXPECT_NEAR(json["plans"][0]["prediction_error"].get<double>(), -0.1, 0.001);
   EXPECT_NEAR(json["largest_prediction_error"].get<double>(), 0.25, 0.001);
@@ -177,32 +178,32 @@ TEST(Recommendation, IsNotToBeTrustedForAClusterWithFlags) {
   CaseRecord alone = measured("wfbp", 100e6);
   EXPECT_EQ(recommendation_json(of({alone, measured("ddp", 90e6)}), kFiles)["trust_for_a_cluster"],
             true);
-  for (const std::string flag : {"oversubscribed", "link_emulated", "few_samples"}) {
-    alone.flags = {flag};
+  for (const Flag flag : {Flag::kOversubscribed, Flag::kLinkEmulated, Flag::kFewSamples}) {
+    alone.outcome.flags = {flag};
     const auto found = of({alone, measured("ddp", 90e6)});
-    EXPECT_THAT(found.flags, ElementsAre(flag));
+    EXPECT_THAT(found.flags.names(), ElementsAre(std::string(name_of(flag))));
     EXPECT_EQ(recommendation_json(found, kFiles)["trust_for_a_cluster"], false);
   }
   const std::vector cases{alone, measured("ddp", 90e6)};
   const auto local = recommend(cases, decide_verdict(cases), true, 1);
-  EXPECT_THAT(local.flags, Contains("one_host"));
+  EXPECT_THAT(local.flags.names(), Contains("one_host"));
 }
 
 TEST(Recommendation, NamesThePlanToApplyWhereTheFastestIsTooMuchForFrameworks) {
   CaseRecord both = measured("dear", 80e6, 0.002, {3});
-  both.plan.groups[0].collective = Collective::kReduceScatter;
-  both.plan.groups.push_back({0, 3, Collective::kAllGather, BeforeForward{}});
-  EXPECT_FALSE(is_plain(both.plan));
+  both.planned.plan.groups[0].collective = Collective::kReduceScatter;
+  both.planned.plan.groups.push_back({0, 3, Collective::kAllGather, BeforeForward{}});
+  EXPECT_FALSE(is_plain(both.planned.plan));
   const auto found = of({measured("wfbp", 100e6), both, measured("optimal", 85e6)}, 2);
   EXPECT_THAT(words_of(found),
               AllOf(HasSubstr("merge as dear: one bucket"), HasSubstr("the buckets of optimal)"),
                     HasSubstr("--strategy optimal --export horovod")));
-  EXPECT_EQ(found.advised->strategy, "optimal");
+  EXPECT_EQ(found.advised->choice.strategy, "optimal");
 }
 
 TEST(Recommendation, HasWhatTheAdviceSavesAgainstDdp) {
   CaseRecord same_as_single = failed("ddp");
-  same_as_single.status = CaseStatus::kSkipped;
+  same_as_single.outcome.status = CaseStatus::kSkipped;
   std::vector cases{measured("wfbp", 200e6), measured("single", 100e6, 0.002, {3}), same_as_single};
   EXPECT_EQ(of(cases, 1).saved_against_baseline->part, 0);
   cases.push_back(measured("optimal", 90e6, 0.002, {1, 3}));
@@ -213,23 +214,23 @@ TEST(Recommendation, HasWhatTheAdviceSavesAgainstDdp) {
 
 TEST(Recommendation, AdvisesMoreTimeWhereABetterPlanWasNotReached) {
   CaseRecord unreached = failed("optimal");
-  unreached.status = CaseStatus::kPartial;
-  unreached.predicted_ns = 50e6;
+  unreached.outcome.status = CaseStatus::kPartial;
+  unreached.predicted.step_ns = 50e6;
   const auto found =
       of({measured("wfbp", 100e6), measured("ddp", 120e6, 0.002, {1, 3}), unreached});
   EXPECT_EQ(found.verdict, Verdict::kUnknown);
-  EXPECT_EQ(found.advised->strategy, "optimal");
+  EXPECT_EQ(found.advised->choice.strategy, "optimal");
   EXPECT_THAT(words_of(found), HasSubstr("the buckets of optimal, not proven"));
   EXPECT_EQ(recommendation_json(found, kFiles)["needs_more_time"], true);
-  unreached.predicted_ns = 150e6;
+  unreached.predicted.step_ns = 150e6;
   EXPECT_FALSE(of({measured("wfbp", 100e6), unreached}).missed);
 }
 
 TEST(Recommendation, NeedsFiveSamplesOfBothSides) {
   CaseRecord merged = measured("single", 50e6, 0.002, {3});
-  merged.summary->count = 5;
+  merged.timed.summary->count = 5;
   EXPECT_EQ(of({measured("wfbp", 100e6), merged}).verdict, Verdict::kMerge);
-  merged.summary->count = 4;
+  merged.timed.summary->count = 4;
   EXPECT_EQ(of({measured("wfbp", 100e6), merged}).verdict, Verdict::kUnknown);
 }
 
@@ -311,14 +312,15 @@ TEST(KeepBest, WhatIsLeftOutIsRecordedAsSkippedAndFailsNothing) {
   }
   const auto records = set.records().cases(contest);
   ASSERT_EQ(records.size(), 3U);
-  EXPECT_EQ(records[2].status, CaseStatus::kSkipped);
-  EXPECT_THAT(records[2].reason, AllOf(HasSubstr("not among the 1 with the best predictions"),
-                                       HasSubstr("predicted ")));
-  EXPECT_TRUE(records[2].predicted_ns.has_value());
-  EXPECT_TRUE(records[2].samples_ns.empty());
+  EXPECT_EQ(records[2].outcome.status, CaseStatus::kSkipped);
+  EXPECT_THAT(
+      records[2].outcome.reason,
+      AllOf(HasSubstr("not among the 1 with the best predictions"), HasSubstr("predicted ")));
+  EXPECT_TRUE(records[2].predicted.step_ns.has_value());
+  EXPECT_TRUE(records[2].timed.samples_ns.empty());
   EXPECT_EQ(exit_code_of(records), ExitCode::kOk);
   auto unfinished = records;
-  unfinished[0].status = CaseStatus::kPartial;
+  unfinished[0].outcome.status = CaseStatus::kPartial;
   EXPECT_EQ(exit_code_of(unfinished), ExitCode::kRunFailed);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/result.hpp"
 
+#include "bench/result/result_json.hpp"
 #include "tests/support/paths.hpp"
 
 #include <gmock/gmock.h>
@@ -43,34 +44,45 @@ Result sample_result() {
                                  true});
   result.order = {"tiny/wfbp/none/4"};
   CaseRecord record;
-  record.workload = std::string("tiny");
-  record.batch = 64;
-  record.times = "modelled";
-  record.times_from = std::string("roofline");
-  record.strategy = std::string("ddp");
-  record.options.set("cap_bytes", std::int64_t{1024});
-  record.ranks = 4;
-  record.status = CaseStatus::kOk;
-  record.verified = true;
-  record.plan = plan_from_ends("ddp", {2, 3});
-  record.plan_hash = std::string("0123456789abcdef");
-  record.profile = std::string("tiny/4");
-  record.samples_ns = {1000, 1010, 990};
-  record.warmup_ns = {2000};
-  record.summary = summarize(record.samples_ns, 1, 1);
-  record.stopped = std::string("target");
-  record.predicted_ns = 1100;
-  record.optimal_ns = 1000;
+  record.job.model = std::string("tiny");
+  record.job.batch = 64;
+  record.job.times = "modelled";
+  record.job.times_from = std::string("roofline");
+  record.choice.strategy = std::string("ddp");
+  record.choice.options.set("cap_bytes", std::int64_t{1024});
+  record.job.ranks = 4;
+  record.outcome.status = CaseStatus::kOk;
+  record.timed.verified = true;
+  record.planned.plan = plan_from_ends("ddp", {2, 3});
+  record.planned.hash = std::string("0123456789abcdef");
+  record.set.profile = std::string("tiny/4");
+  record.timed.samples_ns = {1000, 1010, 990};
+  record.timed.warmup_ns = {2000};
+  record.timed.summary = summarize(record.timed.samples_ns, 1, 1);
+  record.timed.stopped = std::string("target");
+  record.predicted.step_ns = 1100;
+  record.predicted.optimal_ns = 1000;
   record.compute_alone_ns = 400;
-  record.breakdown = Breakdown{{{"compute", 600}, {"idle", 400}}, 1000, 500, 300, 200, 5, 6};
-  record.link = LinkRecord{8000, 2.5, 8, 12, 1};
-  record.compression = CompressionRecord{
-      "topk", Options({{"density", 0.01}}), 4096, 4096, 80, 7, 9, 78.0, 3.0, 1.5, 2, 1, {},
-  };
-  record.compression->error = CompressionError{0.5, 0.75};
-  record.spans = {{0, Lane::kCommunication, "transfer", 1, 500, 900}};
+  record.recorded.breakdown =
+      Breakdown{{{"compute", 600}, {"idle", 400}}, 1000, 500, 300, 200, 5, 6};
+  record.timed.link = LinkRecord{8000, 2.5, 8, 12, 1};
+  record.timed.compression = CompressionRecord{.id = "topk",
+                                               .options = Options({{"density", 0.01}}),
+                                               .memory_bytes = 4096,
+                                               .dense_bytes = 4096,
+                                               .planned_bytes = 80,
+                                               .planned_compress_ns = 7,
+                                               .planned_decompress_ns = 9,
+                                               .message_bytes = 78,
+                                               .sent_bytes = 234,
+                                               .planned_sent_bytes = 240,
+                                               .dense_sent_bytes = 6144,
+                                               .nans = 2,
+                                               .infinities = 1,
+                                               .error = CompressionError{0.5, 0.75}};
+  record.recorded.spans = {{0, Lane::kCommunication, "transfer", 1, 500, 900}};
   record.predicted.spans = {{Lane::kCompute, Activity::kForward, 0, 0, 100}};
-  record.flags = {"link_emulated"};
+  record.outcome.flags = {Flag::kLinkEmulated};
   result.cases.push_back(record);
   return result;
 }
@@ -109,7 +121,7 @@ TEST(Result, HasTheDocumentedKeys) {
 TEST(Result, CaseHasTheDocumentedKeys) {
   const json one = to_json(sample_result())["cases"][0];
   std::set<std::string> expected = documented_keys("case");
-  expected.insert("trust");  // Older results lack it.
+  expected.insert({"trust", "predicted_parts"});  // Older results lack them.
   EXPECT_EQ(keys(one), expected);
   EXPECT_EQ(keys(one["workload"]), documented_keys("workload"));
   EXPECT_EQ(keys(one["link"]), documented_keys("link"));
@@ -176,9 +188,9 @@ TEST(Result, IsNullWhereNothingIsKnown) {
 TEST(Result, IsNullForWhatJsonCannotSay) {
   Result result = sample_result();
   CaseRecord& record = result.cases[0];
-  record.samples_ns = {1, std::numeric_limits<double>::quiet_NaN(),
-                       std::numeric_limits<double>::infinity()};
-  record.optimal_ns = 0;
+  record.timed.samples_ns = {1, std::numeric_limits<double>::quiet_NaN(),
+                             std::numeric_limits<double>::infinity()};
+  record.predicted.optimal_ns = 0;
   const json one = to_json(result)["cases"][0];
   EXPECT_EQ(one["samples_ns"], json::array({1.0, nullptr, nullptr}));
   EXPECT_TRUE(one["gap"].is_null());
@@ -197,15 +209,15 @@ TEST(Result, CompressionCountsCopiesThatPassBy) {
 
 TEST(Result, CompressionIsNullWhereNothingWasMeasured) {
   Result result = sample_result();
-  result.cases[0].compression->message_bytes.reset();
-  result.cases[0].compression->nans.reset();
-  result.cases[0].compression->error.reset();
+  result.cases[0].timed.compression->message_bytes.reset();
+  result.cases[0].timed.compression->nans.reset();
+  result.cases[0].timed.compression->error.reset();
   const json one = to_json(result)["cases"][0]["compression"];
   for (const char* key : {"message_bytes", "sent_bytes", "received_bytes", "nans", "error"}) {
     EXPECT_TRUE(one[key].is_null()) << key;
   }
   EXPECT_EQ(one["planned_sent_bytes"], 3 * 80);
-  result.cases[0].compression.reset();
+  result.cases[0].timed.compression.reset();
   EXPECT_TRUE(to_json(result)["cases"][0]["compression"].is_null());
 }
 

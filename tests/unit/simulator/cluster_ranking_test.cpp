@@ -62,11 +62,11 @@ TEST(ClusterRanking, ScoresEachRowByItsStoredPlanWhichIsTheSaferOfTwo) {
   for (std::uint64_t seed = 0; seed < kClusters; ++seed) {
     const Result result = simulate(random_ranking(seed), 1);
     const nlohmann::json stored = to_json(result).at("cases");
-    const Profile& profile = result.profiles.at(result.cases.front().profile);
+    const Profile& profile = result.profiles.at(result.cases.front().set.profile);
     const TimeModel slowed(profile);
     const TimeModel alone(unslowed(profile));
     const auto stored_plan = [&](std::size_t index) {
-      return plan_from_json(stored.at(index).at("plan"), result.cases[index].strategy);
+      return plan_from_json(stored.at(index).at("plan"), result.cases[index].choice.strategy);
     };
     const ClusterRanking& ranking = result.verdict.clusters.at(0);
     const MergePlan baseline = stored_plan(ranking.baselines.at(0));
@@ -81,15 +81,15 @@ TEST(ClusterRanking, ScoresEachRowByItsStoredPlanWhichIsTheSaferOfTwo) {
       const ChangePair own = score_of(stored_plan(entry.cases.at(0)));
       EXPECT_NEAR(entry.score.with_slowdown, own.with_slowdown, 1e-9);
       EXPECT_NEAR(entry.score.without_slowdown, own.without_slowdown, 1e-9);
-      const auto strategy = make_strategy(record.strategy);
+      const auto strategy = make_strategy(record.choice.strategy);
       // Given as an option, DDP's default cap would also cap its first bucket.
-      const Options given = record.strategy == "ddp" ? Options() : record.options;
+      const Options given = record.choice.strategy == "ddp" ? Options() : record.choice.options;
       const MergePlan for_slowed = strategy->plan(slowed, given);
       const MergePlan for_alone = strategy->plan(alone, given);
       EXPECT_NEAR(worse(own), std::min(worse(score_of(for_slowed)), worse(score_of(for_alone))),
                   1e-9);
-      EXPECT_EQ(record.tuned, record.plan.tuned);
-      if (record.plan != for_slowed) ++changed_plans;
+      EXPECT_EQ(record.planned.tuned, record.planned.plan.tuned);
+      if (record.planned.plan != for_slowed) ++changed_plans;
       if (entry.place == 1U) {
         EXPECT_LE(std::min(entry.score.with_slowdown, entry.score.without_slowdown), 0);
       }

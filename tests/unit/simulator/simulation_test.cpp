@@ -84,11 +84,11 @@ TEST(Simulation, TimesAreThoseOfTheTimeModelOnTheClustersCosts) {
   profile.bucket_overhead_ns = 75e3;
   const TimeModel model(profile);
   const CaseRecord& single = result.cases[4];
-  EXPECT_EQ(single.strategy, "single");
-  EXPECT_EQ(single.ranks, 4);
-  EXPECT_EQ(single.predicted_ns,
+  EXPECT_EQ(single.choice.strategy, "single");
+  EXPECT_EQ(single.job.ranks, 4);
+  EXPECT_EQ(single.predicted.step_ns,
             predict_iteration(model, make_strategy("single")->plan(model, {})));
-  EXPECT_EQ(single.optimal_ns, result.cases[5].predicted_ns);
+  EXPECT_EQ(single.predicted.optimal_ns, result.cases[5].predicted.step_ns);
 }
 
 TEST(Simulation, ACaseSaysWhatWasSimulatedAndThatNothingRan) {
@@ -98,22 +98,22 @@ TEST(Simulation, ACaseSaysWhatWasSimulatedAndThatNothingRan) {
   EXPECT_EQ(result.started, "");
   EXPECT_EQ((*result.config)["name"], "demo");
   const CaseRecord& record = result.cases[0];
-  EXPECT_EQ(record.workload, "small");
-  EXPECT_EQ(record.batch, 8);
-  EXPECT_EQ(record.accelerator, "v100");
-  EXPECT_EQ(record.cluster, "links");
-  EXPECT_EQ(record.gbps, 8);
-  EXPECT_EQ(record.status, CaseStatus::kOk);
-  EXPECT_FALSE(record.verified);
-  EXPECT_THAT(record.samples_ns, IsEmpty());
+  EXPECT_EQ(record.job.model, "small");
+  EXPECT_EQ(record.job.batch, 8);
+  EXPECT_EQ(record.job.accelerator, "v100");
+  EXPECT_EQ(record.job.cluster, "links");
+  EXPECT_EQ(record.job.gbps, 8);
+  EXPECT_EQ(record.outcome.status, CaseStatus::kOk);
+  EXPECT_FALSE(record.timed.verified);
+  EXPECT_THAT(record.timed.samples_ns, IsEmpty());
   EXPECT_EQ(record.compute_alone_ns, 1000 + 3 * 500);
   EXPECT_THAT(simulated_ranking(result), HasSubstr("Simulated"));
 }
 
 TEST(Simulation, ACaseSaysWhetherItsStrategyMayBeatTheOptimum) {
   const Result result = simulate(simulation({"wfbp", "bytescheduler"}), 1);
-  EXPECT_TRUE(result.cases[0].within_optimal);
-  EXPECT_FALSE(result.cases[1].within_optimal);
+  EXPECT_TRUE(result.cases[0].predicted.within_optimal);
+  EXPECT_FALSE(result.cases[1].predicted.within_optimal);
 }
 
 TEST(Simulation, TheStrategiesAreInnermostThenRanksNetworksCompressorsWorkloads) {
@@ -121,7 +121,8 @@ TEST(Simulation, TheStrategiesAreInnermostThenRanksNetworksCompressorsWorkloads)
   several.networks.push_back({links("more"), 8});
   std::vector<std::string> order;
   for (const CaseRecord& record : simulate(several, 2).cases) {
-    order.push_back(record.cluster + " " + std::to_string(record.ranks) + " " + record.strategy);
+    order.push_back(record.job.cluster + " " + std::to_string(record.job.ranks) + " " +
+                    record.choice.strategy);
   }
   EXPECT_THAT(order, ElementsAre("links 2 wfbp", "links 2 single", "links 4 wfbp", "links 4 single",
                                  "more 2 wfbp", "more 2 single", "more 4 wfbp", "more 4 single"));
@@ -143,12 +144,12 @@ TEST(Simulation, FewCasesKeepPlanSpansAndTheProfileTheyWerePlannedFrom) {
   const Result result = simulate(simulation(), 1);
   EXPECT_THAT(result.profiles, SizeIs(2));  // one for each number of ranks
   for (const CaseRecord& record : result.cases) {
-    ASSERT_TRUE(result.profiles.contains(record.profile));
-    EXPECT_EQ(result.profiles.at(record.profile).ranks, record.ranks);
-    EXPECT_TRUE(result.profiles.at(record.profile).all_reduce.has_value());
-    EXPECT_THAT(record.plan.groups, Not(IsEmpty()));
+    ASSERT_TRUE(result.profiles.contains(record.set.profile));
+    EXPECT_EQ(result.profiles.at(record.set.profile).ranks, record.job.ranks);
+    EXPECT_TRUE(result.profiles.at(record.set.profile).all_reduce.has_value());
+    EXPECT_THAT(record.planned.plan.groups, Not(IsEmpty()));
     EXPECT_THAT(record.predicted.spans, Not(IsEmpty()));
-    EXPECT_THAT(record.plan_hash, SizeIs(16));
+    EXPECT_THAT(record.planned.hash, SizeIs(16));
   }
 }
 
@@ -157,31 +158,32 @@ TEST(Simulation, ManyCasesKeepTheTimesAlone) {
   ASSERT_GT(result.cases.size(), kMaxFullCases);
   EXPECT_THAT(result.profiles, SizeIs(1));
   for (const CaseRecord& record : result.cases) {
-    EXPECT_THAT(record.plan.groups, IsEmpty());
+    EXPECT_THAT(record.planned.plan.groups, IsEmpty());
     EXPECT_THAT(record.predicted.spans, IsEmpty());
-    EXPECT_TRUE(record.predicted_ns.has_value());
+    EXPECT_TRUE(record.predicted.step_ns.has_value());
   }
   const nlohmann::json json = to_json(result)["cases"][0];
   EXPECT_TRUE(json["plan"].is_null());
   EXPECT_EQ(json["workload"]["forward_ns"], 1000);
   EXPECT_EQ(json["workload"]["bytes"], 12000);
   // The times are those of the full result.
-  EXPECT_EQ(result.cases[0].predicted_ns, simulate(simulation(), 1).cases[0].predicted_ns);
+  EXPECT_EQ(result.cases[0].predicted.step_ns,
+            simulate(simulation(), 1).cases[0].predicted.step_ns);
 }
 
 TEST(Simulation, FewCasesOfVeryManyTensorsKeepTheTimesAlone) {
   Simulation few = simulation({"single", "wfbp"});
   few.workloads = {workload(kMaxFullTensors / 4)};
   for (const CaseRecord& record : simulate(few, 2).cases) {
-    EXPECT_THAT(record.plan.groups, Not(IsEmpty()));
+    EXPECT_THAT(record.planned.plan.groups, Not(IsEmpty()));
   }
   few.workloads = {workload(kMaxFullTensors / 4 + 1)};
   const Result result = simulate(few, 2);
   EXPECT_THAT(result.profiles, SizeIs(1));
   for (const CaseRecord& record : result.cases) {
-    EXPECT_THAT(record.plan.groups, IsEmpty());
+    EXPECT_THAT(record.planned.plan.groups, IsEmpty());
     EXPECT_THAT(record.predicted.spans, IsEmpty());
-    EXPECT_TRUE(record.predicted_ns.has_value());
+    EXPECT_TRUE(record.predicted.step_ns.has_value());
   }
 }
 
@@ -189,11 +191,11 @@ TEST(Simulation, WhatANetworkHasNoCostsForIsSkippedWithTheReason) {
   Simulation published = simulation({"wfbp", "optimal"});
   published.networks = {{lines(), 0}};
   const Result result = simulate(published, 1);
-  EXPECT_EQ(result.cases[0].status, CaseStatus::kSkipped);
-  EXPECT_THAT(result.cases[0].reason, HasSubstr("no published costs between 2 GPUs"));
-  EXPECT_FALSE(result.cases[0].predicted_ns.has_value());
-  EXPECT_EQ(result.cases[2].status, CaseStatus::kOk);
-  EXPECT_EQ(result.cases[2].gbps, 0);
+  EXPECT_EQ(result.cases[0].outcome.status, CaseStatus::kSkipped);
+  EXPECT_THAT(result.cases[0].outcome.reason, HasSubstr("no published costs between 2 GPUs"));
+  EXPECT_FALSE(result.cases[0].predicted.step_ns.has_value());
+  EXPECT_EQ(result.cases[2].outcome.status, CaseStatus::kOk);
+  EXPECT_EQ(result.cases[2].job.gbps, 0);
   EXPECT_THAT(simulated_ranking(result), ::testing::ContainsRegex("skipped:[ \n]+cluster 'lines'"));
 }
 
@@ -202,19 +204,20 @@ TEST(Simulation, WhatAStrategyCannotDoIsSkippedWithTheReason) {
   compressed.networks = {{lines(), 0}};
   compressed.ranks = {4};
   const Result dense = simulate(compressed, 1);
-  EXPECT_EQ(dense.cases[0].status, CaseStatus::kOk);
-  EXPECT_EQ(dense.cases[2].status, CaseStatus::kSkipped);
+  EXPECT_EQ(dense.cases[0].outcome.status, CaseStatus::kOk);
+  EXPECT_EQ(dense.cases[2].outcome.status, CaseStatus::kSkipped);
   EXPECT_THAT(
-      dense.cases[2].reason,
+      dense.cases[2].outcome.reason,
       HasSubstr("cluster 'lines' has no published cost of 'reduce_scatter' between 4 GPUs"));
-  EXPECT_THAT(dense.cases[2].reason, HasSubstr("add `reduce_scatter: [{ranks: 4,"));
+  EXPECT_THAT(dense.cases[2].outcome.reason, HasSubstr("add `reduce_scatter: [{ranks: 4,"));
 
   compressed.compressors = {{"topk", {}}};
   compressed.workloads[0].profile.compressors["topk"] = {LinearCost{10, 0.1}, LinearCost{5, 0.1}};
   const Result sparse = simulate(compressed, 1);
-  EXPECT_THAT(sparse.cases, Each(Field(&CaseRecord::status, CaseStatus::kSkipped)));
-  EXPECT_THAT(sparse.cases[0].reason, HasSubstr("all_gather"));
-  EXPECT_THAT(sparse.cases[1].reason, HasSubstr("all_gather"));
+  EXPECT_THAT(sparse.cases,
+              Each(Field(&CaseRecord::outcome, Field(&CaseOutcome::status, CaseStatus::kSkipped))));
+  EXPECT_THAT(sparse.cases[0].outcome.reason, HasSubstr("all_gather"));
+  EXPECT_THAT(sparse.cases[1].outcome.reason, HasSubstr("all_gather"));
 }
 
 TEST(Simulation, TheOptimumIsNotSearchedForWhereItIsTooExpensive) {
@@ -222,10 +225,10 @@ TEST(Simulation, TheOptimumIsNotSearchedForWhereItIsTooExpensive) {
   huge.workloads = {workload(5001)};
   huge.ranks = {6};  // no power of two: the best of two algorithms, no line
   const Result result = simulate(huge, 1);
-  EXPECT_EQ(result.cases[0].status, CaseStatus::kOk);
-  EXPECT_FALSE(result.cases[0].optimal_ns.has_value());
-  EXPECT_EQ(result.cases[1].status, CaseStatus::kSkipped);
-  EXPECT_THAT(result.cases[1].reason, HasSubstr("5,000 tensors"));
+  EXPECT_EQ(result.cases[0].outcome.status, CaseStatus::kOk);
+  EXPECT_FALSE(result.cases[0].predicted.optimal_ns.has_value());
+  EXPECT_EQ(result.cases[1].outcome.status, CaseStatus::kSkipped);
+  EXPECT_THAT(result.cases[1].outcome.reason, HasSubstr("5,000 tensors"));
 }
 
 TEST(Simulation, CompressorsAreToldApartByTheirOptions) {
@@ -234,10 +237,10 @@ TEST(Simulation, CompressorsAreToldApartByTheirOptions) {
   sparse.compressors = {{"topk", {}}, {"topk", Options({{"density", 0.5}})}};
   sparse.workloads[0].profile.compressors["topk"] = {LinearCost{10, 0.1}, LinearCost{5, 0.1}};
   const Result result = simulate(sparse, 1);
-  EXPECT_EQ(result.cases[0].compressor, "topk");
-  EXPECT_EQ(result.cases[1].compressor, "topk density=0.5");
-  EXPECT_EQ(result.profiles.at(result.cases[1].profile).density, 0.5);
-  EXPECT_LT(*result.cases[0].predicted_ns, *result.cases[1].predicted_ns);
+  EXPECT_EQ(result.cases[0].set.compressor, "topk");
+  EXPECT_EQ(result.cases[1].set.compressor, "topk density=0.5");
+  EXPECT_EQ(result.profiles.at(result.cases[1].set.profile).density, 0.5);
+  EXPECT_LT(*result.cases[0].predicted.step_ns, *result.cases[1].predicted.step_ns);
 }
 
 TEST(Simulation, WithoutNetworksAProfilesOwnCostsCount) {
@@ -249,18 +252,18 @@ TEST(Simulation, WithoutNetworksAProfilesOwnCostsCount) {
   own.workloads[0].profile.all_reduce->isolated = LinearCost{1e6, 0};
   const Result result = simulate(own, 1);
   ASSERT_THAT(result.cases, SizeIs(1));
-  EXPECT_EQ(result.cases[0].ranks, 16);
-  EXPECT_EQ(result.cases[0].cluster, "");
-  EXPECT_EQ(result.cases[0].predicted_ns, 1000 + 3 * 500 + 1e6);
+  EXPECT_EQ(result.cases[0].job.ranks, 16);
+  EXPECT_EQ(result.cases[0].job.cluster, "");
+  EXPECT_EQ(result.cases[0].predicted.step_ns, 1000 + 3 * 500 + 1e6);
 }
 
 TEST(Simulation, MicroBatchesComputeWithoutCommunication) {
   Simulation accumulating = simulation({"single"});
-  const Nanoseconds once = *simulate(accumulating, 1).cases[0].predicted_ns;
+  const Nanoseconds once = *simulate(accumulating, 1).cases[0].predicted.step_ns;
   accumulating.workloads[0].profile.accumulation = 3;
   const CaseRecord thrice = simulate(accumulating, 1).cases[0];
   EXPECT_EQ(thrice.compute_alone_ns, 3 * 2500);
-  EXPECT_DOUBLE_EQ(*thrice.predicted_ns, once + 2 * 2500);
+  EXPECT_DOUBLE_EQ(*thrice.predicted.step_ns, once + 2 * 2500);
 }
 
 TEST(Simulation, AWorkloadThatCannotBePlannedIsAnError) {
@@ -308,12 +311,13 @@ TEST(SimulationTables, SkippedCasesShareTheirAdvice) {
       simulate(simulation({"wfbp", "single", "ddp", "tuned", "xla"}), 1).cases;
   cases.resize(5);
   for (std::size_t i = 1; i < cases.size(); ++i) {
-    cases[i].predicted_ns.reset();
-    cases[i].status = CaseStatus::kSkipped;
+    cases[i].predicted.step_ns.reset();
+    cases[i].outcome.status = CaseStatus::kSkipped;
     if (i < 4)
-      cases[i].obstacle = {"", cases[i].strategy + " cannot",
-                           "choose another strategy of the list"};
-    cases[i].reason = cases[i].obstacle.value_or(Obstacle{"", "xla has no advice"}).text();
+      cases[i].outcome.obstacle = {"", cases[i].choice.strategy + " cannot",
+                                   "choose another strategy of the list"};
+    cases[i].outcome.reason =
+        cases[i].outcome.obstacle.value_or(Obstacle{"", "xla has no advice"}).text();
   }
   EXPECT_THAT(summary_of_simulation(cases),
               ::testing::EndsWith("Skipped 1 case: ddp cannot: [1]\n"
@@ -327,7 +331,7 @@ TEST(SimulationTables, TimesThatDifferByLessThanOnePerCentAreEqualAsInReports) {
   std::vector<CaseRecord> cases = simulate(simulation({"wfbp", "single", "xla"}), 1).cases;
   cases.resize(3);
   const std::vector<Nanoseconds> times{1009e6, 1000e6, 1011e6};
-  for (std::size_t i = 0; i < times.size(); ++i) cases[i].predicted_ns = times[i];
+  for (std::size_t i = 0; i < times.size(); ++i) cases[i].predicted.step_ns = times[i];
   const std::string text = summary_of_simulation(cases);
   EXPECT_THAT(text, HasSubstr("differ by less than 1 % count as equal"));
   EXPECT_THAT(text, ::testing::ContainsRegex("wfbp +1 of 1 +\\+0.9 %"));

@@ -13,10 +13,10 @@ namespace {
 // Returns whether a tuned cap is advised for two jobs, whose steps it changes like this.
 bool advises_cap(const ChangePair& first_job, const ChangePair& second_job) {
   std::vector<CaseRecord> cases(4);
-  cases[0].strategy = cases[1].strategy = "ddp";
-  cases[2].strategy = cases[3].strategy = "tuned";
-  cases[2].tuned.set(kBucketCapMb, 5.0);
-  cases[3].tuned.set(kBucketCapMb, 50.0);
+  cases[0].choice.strategy = cases[1].choice.strategy = "ddp";
+  cases[2].choice.strategy = cases[3].choice.strategy = "tuned";
+  cases[2].planned.tuned.set(kBucketCapMb, 5.0);
+  cases[3].planned.tuned.set(kBucketCapMb, 50.0);
   const ChangePair mean{
       .with_slowdown = (first_job.with_slowdown + second_job.with_slowdown) / 2,
       .without_slowdown = (first_job.without_slowdown + second_job.without_slowdown) / 2};

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/memory_flags.hpp"
 #include "bench/result/untimed.hpp"
-#include "bench/verdict/conclusion_json.hpp"
 #include "bench/verdict/headline_text.hpp"
 #include "tests/support/ranking_text.hpp"
 #include "tests/unit/verdict/timed_cases.hpp"
@@ -35,6 +34,15 @@ TEST_F(RunConclusion, NamesTheWinnerAndSplitsItsGain) {
             "despite 4.0 ms more cost to compute.\n");
 }
 
+TEST_F(RunConclusion, TheCausesOfAGainAddUpToIt) {
+  add("ddp", 1, 100, 80, 50);
+  add("mg_wfbp", 2, 104, 70, 16);
+  const StepEvidence evidence(cases, false);
+  const GainParts parts = evidence.gain_parts(1, 0).value();
+  EXPECT_NEAR(parts.communication_ns + parts.overlap_ns + parts.compute_ns,
+              evidence.step(0) - evidence.step(1), 1);
+}
+
 TEST_F(RunConclusion, NamesNoCauseBelowATenthOfTheGain) {
   add("ddp", 1, 100, 80, 50);
   add("mg_wfbp", 2, 100.5, 82, 19.5);
@@ -42,12 +50,10 @@ TEST_F(RunConclusion, NamesNoCauseBelowATenthOfTheGain) {
 }
 
 TEST_F(RunConclusion, NamesNoCauseThatTheTimelinesDoNotEstablish) {
-  add("ddp", 1, 100, 80, 70).summary = summarize(std::vector(10, 150e6), 2, 1);
+  add("ddp", 1, 100, 80, 70).timed.summary = summarize(std::vector(10, 150e6), 2, 1);
   add("omgs", 2, 100, 70, 20);
   EXPECT_THAT(sentences_of(cases), AllOf(HasSubstr("-20.0 %"), Not(HasSubstr("comes from"))));
-  EXPECT_EQ(
-      conclusion_json(cases, decide_verdict(cases))[0]["jobs"][0]["over_ddp"]["uncertainty_ns"],
-      20e6);
+  EXPECT_EQ(StepEvidence(cases, false).gain_parts(1, 0).value().uncertainty_ns, 20e6);
 }
 
 TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
@@ -63,7 +69,7 @@ TEST_F(RunConclusion, StrategiesWithOnePlanTie) {
 
 TEST_F(RunConclusion, NamesTheFastestThatDdpCanFollowToo) {
   add("ddp", 1, 200);
-  add("priority", 2, 150).needs = PlanNeeds::kOtherRuntime;
+  add("priority", 2, 150).planned.needs = PlanNeeds::kOtherRuntime;
   EXPECT_THAT(sentences_of(cases), HasSubstr("No other buckets for DDP were compared"));
   add("single", 4, 260);
   EXPECT_THAT(sentences_of(cases), HasSubstr("None of the compared buckets measurably beats"));
@@ -74,12 +80,12 @@ TEST_F(RunConclusion, NamesTheFastestThatDdpCanFollowToo) {
 
 TEST_F(RunConclusion, NamesTheFastestThatCanClipAfterAWinnerThatCannot) {
   add("ddp", 1, 200);
-  add("priority", 2, 150).needs = PlanNeeds::kNoClipping;
+  add("priority", 2, 150).planned.needs = PlanNeeds::kNoClipping;
   add("robust", 3, 180);
   EXPECT_THAT(sentences_of(cases),
               HasSubstr("DDP cannot follow `priority`, which also rules out clipping. The fastest "
                         "that DDP can follow is `robust`"));
-  add("megatron", 4, 160).needs = PlanNeeds::kOtherRuntime;
+  add("megatron", 4, 160).planned.needs = PlanNeeds::kOtherRuntime;
   EXPECT_THAT(sentences_of(cases),
               HasSubstr("rules out clipping. The fastest that can clip is `megatron`, at -20.0 %. "
                         "The fastest that DDP can follow is `robust`, at -10.0 %."));
@@ -91,8 +97,8 @@ TEST_F(RunConclusion, FewSamplesOrAMissingCaseDecideNothing) {
   add("omgs", 2, 100, 70, 20);
   EXPECT_THAT(sentences_of(cases),
               HasSubstr("undecided: `omgs` has the lowest median, at -20.0 % against"));
-  cases[1].summary.reset();
-  cases[1].status = CaseStatus::kPartial;
+  cases[1].timed.summary.reset();
+  cases[1].outcome.status = CaseStatus::kPartial;
   EXPECT_THAT(sentences_of(cases), HasSubstr("undecided"));
 }
 
@@ -140,7 +146,8 @@ TEST_F(RunConclusion, ATieIsNotCountedAsAJobWon) {
 }
 
 TEST_F(RunConclusion, LeavesOutTimesThatRankNothing) {
-  for (const char* flag : {kEmulatedGpuFlag, "one_rank"}) add("ddp", 1, 100, 80, 50).flags = {flag};
+  for (const Flag flag : {Flag::kEmulatedGpu, Flag::kOneRank})
+    add("ddp", 1, 100, 80, 50).outcome.flags = {flag};
   EXPECT_THAT(decide_verdict(cases).headlines, IsEmpty());
   add("ddp", 1, 100, 80, 50);
   EXPECT_EQ(decide_verdict(cases).headlines.at(0).standing, Standing::kAlone);
@@ -155,9 +162,9 @@ TEST_F(RunConclusion, TheBaselineIsTheCaseWithItsPlanIfItWasSkipped) {
 }
 
 TEST_F(RunConclusion, APredictionThatExceedsTheMemoryLosesToOneThatFits) {
-  add("ddp", 1, 100).flags = {kExceedsMemory};
+  add("ddp", 1, 100).outcome.flags = {Flag::kExceedsMemory};
   add("fsdp", 2, 130);
-  add("deepspeed", 3, 90).flags = {kGatherNotCounted};
+  add("deepspeed", 3, 90).outcome.flags = {Flag::kGatherNotCounted};
   const JobRanking job = decide_verdict(StepEvidence(cases, true)).rankings.at(0);
   ASSERT_EQ(job.rows.size(), 2U);
   EXPECT_EQ(job.rows[0].label, "fsdp");
@@ -184,7 +191,7 @@ TEST_F(RunConclusion, NoiseSeldomMakesAWinnerAndAPlantedOneIsFound) {
         if (found.standing == Standing::kWinner && (planted == 0 || is_planted)) ++winners;
         const GainParts parts = StepEvidence(cases, false).gain_parts(2, 0).value();
         EXPECT_NEAR(parts.communication_ns + parts.overlap_ns + parts.compute_ns,
-                    cases[0].summary->median - cases[2].summary->median, 1e-3);
+                    cases[0].timed.summary->median - cases[2].timed.summary->median, 1e-3);
       }
       RecordProperty("winners_" + std::to_string(jobs) + (planted > 0 ? "_planted" : "_noise"),
                      winners);

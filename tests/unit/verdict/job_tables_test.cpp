@@ -14,12 +14,12 @@ using ::testing::Not;
 
 CaseRecord ranked_case(std::size_t samples, std::int64_t cap = 1) {
   CaseRecord record;
-  record.strategy = "ddp";
-  record.options = Options({{"cap_bytes", cap}, {"unit", "tensor"}});
-  record.status = CaseStatus::kOk;
-  record.plan = plan_from_ends("ddp", {3});
-  record.samples_ns.assign(samples, 7e6);
-  record.summary = summarize(record.samples_ns, 1, 1);
+  record.choice.strategy = "ddp";
+  record.choice.options = Options({{"cap_bytes", cap}, {"unit", "tensor"}});
+  record.outcome.status = CaseStatus::kOk;
+  record.planned.plan = plan_from_ends("ddp", {3});
+  record.timed.samples_ns.assign(samples, 7e6);
+  record.timed.summary = summarize(record.timed.samples_ns, 1, 1);
   return record;
 }
 
@@ -29,7 +29,7 @@ TEST(Ranking, TellsRowsApartByTheOptionsThatDiffer) {
   EXPECT_THAT(ranking({ranked_case(5)}), HasSubstr("ddp cap_bytes=1  "))
       << "a bare `ddp` is the default";
   CaseRecord listed = ranked_case(5);
-  listed.options.set("caps", std::string("1,2"));
+  listed.choice.options.set("caps", std::string("1,2"));
   EXPECT_THAT(ranking({ranked_case(5), listed}), HasSubstr("ddp caps=1,2  "));
 }
 
@@ -40,38 +40,38 @@ TEST(Ranking, ShowsAnIntervalFromFiveSamplesOn) {
 
 TEST(Ranking, CountsAGroupOfTwoPhasesOnce) {
   CaseRecord record = ranked_case(5);
-  record.plan.groups = {{0, 3, Collective::kReduceScatter, {}},
-                        {0, 3, Collective::kAllGather, BeforeForward{}}};
+  record.planned.plan.groups = {{0, 3, Collective::kReduceScatter, {}},
+                                {0, 3, Collective::kAllGather, BeforeForward{}}};
   EXPECT_THAT(ranking({record}), ContainsRegex("ddp cap_bytes=1 +1 "));
 }
 
 TEST(Ranking, SaysWhenCompressingSendsMore) {
   CaseRecord record = ranked_case(5);
-  CompressionRecord& sent = record.compression.emplace();
-  sent.dense_bytes = 100;
-  sent.planned_bytes = 60;
-  sent.copies = sent.dense_copies = 1.5;
+  CompressionRecord& sent = record.timed.compression.emplace();
+  sent.dense_sent_bytes = 150;
+  sent.planned_sent_bytes = 90;
   EXPECT_THAT(ranking({record}), Not(HasSubstr("more than")));
-  sent.copies = 3;
+  sent.planned_sent_bytes = 180;
   EXPECT_THAT(ranking({record}), HasSubstr("sends more than none: 1.20 times the bytes"));
 }
 
 TEST(Ranking, MakesARemarkOnAllRowsOnce) {
   std::vector cases{ranked_case(5, 1), ranked_case(5, 2), ranked_case(5, 1)};
-  cases[0].flags = cases[1].flags = {"link_emulated", "oversubscribed"};
-  cases[2].flags = {"link_emulated"};
-  cases[2].ranks = 2;
+  cases[0].outcome.flags = cases[1].outcome.flags = {Flag::kLinkEmulated, Flag::kOversubscribed};
+  cases[2].outcome.flags = {Flag::kLinkEmulated};
+  cases[2].job.ranks = 2;
   const std::string text = ranking(cases);
   EXPECT_THAT(text,
               ContainsRegex("All of these cases: oversubscribed\n.*All cases: link_emulated\n"));
-  for (const std::string& flag : cases[0].flags) EXPECT_EQ(text.find(flag), text.rfind(flag));
+  for (const std::string& flag : cases[0].outcome.flags.names())
+    EXPECT_EQ(text.find(flag), text.rfind(flag));
 }
 
-CaseRecord flagged_case(std::size_t samples, const char* stopped, std::vector<std::string> flags) {
+CaseRecord flagged_case(std::size_t samples, const char* stopped, Flags flags) {
   CaseRecord record = ranked_case(samples);
-  record.workload = "tiny";
-  record.stopped = stopped;
-  record.flags = std::move(flags);
+  record.job.model = "tiny";
+  record.timed.stopped = stopped;
+  record.outcome.flags = std::move(flags);
   return record;
 }
 
@@ -81,8 +81,9 @@ std::string distrust_of(const std::vector<CaseRecord>& cases) {
 
 TEST(Ranking, SaysAtTheEndWhatDisturbedARunAndWhatToDo) {
   EXPECT_THAT(
-      distrust_of({flagged_case(2, "budget", {"few_samples", "machine_bound", "unstable"}),
-                   flagged_case(4, "budget", {"few_samples"}), flagged_case(10, "target", {})}),
+      distrust_of(
+          {flagged_case(2, "budget", {Flag::kFewSamples, Flag::kMachineBound, Flag::kUnstable}),
+           flagged_case(4, "budget", {Flag::kFewSamples}), flagged_case(10, "target", {})}),
       testing::EndsWith(
           "Do not trust the times marked \"!\": 2 of 3 cases "
           "got only 2 to 4 samples, "
@@ -92,20 +93,21 @@ TEST(Ranking, SaysAtTheEndWhatDisturbedARunAndWhatToDo) {
 }
 
 TEST(Ranking, AdvisesOnlyWhatHelpsAgainstTheDisturbance) {
-  EXPECT_THAT(distrust_of({flagged_case(1, "max", {"few_samples"})}),
+  EXPECT_THAT(distrust_of({flagged_case(1, "max", {Flag::kFewSamples})}),
               HasSubstr("got only 1 sample, so run again on an idle machine with --samples "
                         "10 or more."));
-  EXPECT_THAT(distrust_of({flagged_case(50, "max", {"unstable"})}),
+  EXPECT_THAT(distrust_of({flagged_case(50, "max", {Flag::kUnstable})}),
               HasSubstr("during warm-up, so run again on an idle machine."));
-  EXPECT_THAT(distrust_of({flagged_case(20, "budget", {"machine_bound"})}),
+  EXPECT_THAT(distrust_of({flagged_case(20, "budget", {Flag::kMachineBound})}),
               HasSubstr("so run again on an idle machine, or emulate a slower link."));
 }
 
 TEST(Ranking, HasNoSuchSentenceAfterAHealthyTable) {
-  const CaseRecord healthy = flagged_case(10, "target", {"link_emulated", "oversubscribed"});
+  const CaseRecord healthy =
+      flagged_case(10, "target", {Flag::kLinkEmulated, Flag::kOversubscribed});
   EXPECT_THAT(distrust_of({healthy}), Not(HasSubstr("Do not trust")));
-  CaseRecord other = flagged_case(2, "budget", {"few_samples"});
-  other.workload = "other";
+  CaseRecord other = flagged_case(2, "budget", {Flag::kFewSamples});
+  other.job.model = "other";
   EXPECT_THAT(ranking({healthy, other}), Not(HasSubstr("Do not trust")));
   EXPECT_THAT(distrust_of({healthy, other}), HasSubstr("1 of 2 cases"));
   const std::vector both{healthy, other};
@@ -114,10 +116,10 @@ TEST(Ranking, HasNoSuchSentenceAfterAHealthyTable) {
 }
 
 TEST(Ranking, DoubtsNoTimesThatItDoesNotShow) {
-  EXPECT_THAT(distrust_of({flagged_case(2, "max", {"pretended", "few_samples"})}),
+  EXPECT_THAT(distrust_of({flagged_case(2, "max", {Flag::kEmulatedGpu, Flag::kFewSamples})}),
               Not(HasSubstr("Do not trust")));
   CaseRecord unmeasured = flagged_case(2, "", {"unstable"});
-  unmeasured.summary.reset();
+  unmeasured.timed.summary.reset();
   EXPECT_THAT(distrust_of({unmeasured}), Not(HasSubstr("Do not trust")));
 }
 

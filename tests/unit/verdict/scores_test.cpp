@@ -37,8 +37,8 @@ TEST_F(StrategyScores, OfARatioLeaveOutAJobThatMissesItByOverATenth) {
   ratio = 2;
   for (const auto& [name, reached] : {std::pair("near", 2.19), {"above", 2.34}, {"below", 1.7}}) {
     model = name;
-    add("ddp", 1, 100).comm_ratio = reached;
-    add("optimal", 2, model == "near" ? 90 : 50).comm_ratio = reached;
+    add("ddp", 1, 100).set.comm_ratio = reached;
+    add("optimal", 2, model == "near" ? 90 : 50).set.comm_ratio = reached;
   }
   const std::vector<Scores> scores = decide_verdict(cases).scores;
   ASSERT_EQ(scores.size(), 2U);
@@ -54,8 +54,8 @@ TEST_F(StrategyScores, OfARatioLeaveOutAJobThatMissesItByOverATenth) {
 TEST_F(StrategyScores, HaveASlowdownOfOverTwoPercentBesideTheHiddenShare) {
   for (const char* name : {"small", "large"}) {
     model = name;
-    add("ddp", 1, 100, 50, 25).tax_ns = 1.9e6;
-    add("wfbp", 2, 100, 50, 10).tax_ns = 6e6;
+    add("ddp", 1, 100, 50, 25).recorded.compute_slowdown_ns = 1.9e6;
+    add("wfbp", 2, 100, 50, 10).recorded.compute_slowdown_ns = 6e6;
   }
   for (CaseRecord& record : cases) record.compute_alone_ns = 100e6;
   for (const std::string& text : {ranking(cases), summary_of_run(cases)}) {
@@ -71,7 +71,7 @@ TEST_F(StrategyScores, AreGeometricMeansOverAllJobsAndForEachRatio) {
     ratio = requested;
     for (const double step : {50.0, 200.0}) {
       model = step < 100 ? "small" : "large";
-      add("ddp", 1, 100 * requested).bound_ns = 25e6 * requested;
+      add("ddp", 1, 100 * requested).predicted.bound_ns = 25e6 * requested;
       add("wfbp", 2, step * requested * requested);
     }
   }
@@ -103,7 +103,7 @@ TEST_F(StrategyScores, LeaveOutStrategiesWithoutACaseAndThenJobsThatLackAnother)
 TEST_F(StrategyScores, NeedDdpsDefault) {
   for (const char* name : {"a", "b"}) {
     model = name;
-    add("ddp", 1, 100).options.set("cap_bytes", std::int64_t{1000});
+    add("ddp", 1, 100).choice.options.set("cap_bytes", std::int64_t{1000});
     add("optimal", 2, 80);
   }
   EXPECT_TRUE(decide_verdict(cases).scores.empty());
@@ -128,11 +128,11 @@ TEST_F(StrategyScores, NameAMeasurableGainForDdpBeforeALargerUncertainOne) {
     model = name;
     noise = 0;
     add("ddp", 1, 100);
-    add("priority", 2, 30).needs = PlanNeeds::kOtherRuntime;
+    add("priority", 2, 30).planned.needs = PlanNeeds::kOtherRuntime;
     add("optimal", 3, 97);
     CaseRecord& unsure = add("robust", 4, 95);
-    unsure.samples_ns = {50e6, 60e6, 70e6, 80e6, 95e6, 95e6, 110e6, 130e6, 150e6, 170e6};
-    unsure.summary = summarize(unsure.samples_ns, block, 1);
+    unsure.timed.samples_ns = {50e6, 60e6, 70e6, 80e6, 95e6, 95e6, 110e6, 130e6, 150e6, 170e6};
+    unsure.timed.summary = summarize(unsure.timed.samples_ns, block, 1);
   }
   EXPECT_EQ(decide_verdict(cases).headlines.at(0).for_ddp.value().index, 2U);
 }
@@ -192,9 +192,9 @@ TEST_F(StrategyScores, OfTheStandardJobsFitOneScreenWithTheirWarning) {
         ++plan;
         CaseRecord& record =
             add(strategy, plan, plan == 2 ? 6000 : 2600.0 - 70.0 * static_cast<double>(plan));
-        record.bound_ns = 1800e6;
-        record.needs = plan < 9 ? PlanNeeds::kDdp : PlanNeeds::kNoClipping;
-        if (plan == 2) record.flags = {"drift"};
+        record.predicted.bound_ns = 1800e6;
+        record.planned.needs = plan < 9 ? PlanNeeds::kDdp : PlanNeeds::kNoClipping;
+        if (plan == 2) record.outcome.flags = {Flag::kDrift};
       }
     }
   }

@@ -29,14 +29,14 @@ class OneScreen : public TimedCasesTest {
   void set_compute_and_ratio(double compute_ms, double comm_ratio) {
     for (CaseRecord& record : cases) {
       record.compute_alone_ns = 1e6 * compute_ms;
-      record.comm_ratio = comm_ratio;
+      record.set.comm_ratio = comm_ratio;
     }
   }
 };
 
 TEST_F(OneScreen, HasOneVerdictForEachCompressor) {
   add("ddp", 1, 100, 120, 100);
-  add("priority", 2, 100, 120, 50).needs = PlanNeeds::kNoClipping;
+  add("priority", 2, 100, 120, 50).planned.needs = PlanNeeds::kNoClipping;
   add("optimal", 4, 180);
   compressor = "topk";
   add("ddp", 1, 120);
@@ -52,8 +52,8 @@ TEST_F(OneScreen, HasOneVerdictForEachCompressor) {
 
 TEST_F(OneScreen, SaysWhatEachRowNeedsThatBeatsPlainDdp) {
   add("ddp", 1, 100, 120, 100);
-  add("priority", 2, 100, 120, 50).needs = PlanNeeds::kNoClipping;
-  add("deferred_gather", 3, 160).needs = PlanNeeds::kOtherRuntime;
+  add("priority", 2, 100, 120, 50).planned.needs = PlanNeeds::kNoClipping;
+  add("deferred_gather", 3, 160).planned.needs = PlanNeeds::kOtherRuntime;
   add("optimal", 4, 180);
   EXPECT_THAT(printed(), AllOf(ContainsRegex("\npriority [^\n]* -25.0 % [^\n]*\\[1]\n"),
                                ContainsRegex("\ndeferred_gather [^\n]* -20.0 % [^\n]*\\[2]\n"),
@@ -65,7 +65,7 @@ TEST_F(OneScreen, NoTableDeniesDdpWhatDeferUpdatesRuns) {
   for (const char* name : {"a", "b"}) {
     model = name;
     add("ddp", 1, 200);
-    add("deferred_gather", 2, 150).needs = PlanNeeds::kOtherRuntime;
+    add("deferred_gather", 2, 150).planned.needs = PlanNeeds::kOtherRuntime;
     EXPECT_THAT(printed(), AllOf(HasSubstr("[2] needs the experimental defer_updates"),
                                  Not(HasSubstr("another runtime")), Not(HasSubstr("for DDP"))));
   }
@@ -74,8 +74,8 @@ TEST_F(OneScreen, NoTableDeniesDdpWhatDeferUpdatesRuns) {
 TEST_F(OneScreen, ClaimsOnlyWhatWasCompared) {
   add("ddp", 1, 200);
   EXPECT_EQ(finding(), "DDP's default had no rival.");
-  add("megatron", 2, 150).needs = PlanNeeds::kOtherRuntime;
-  add("fsdp", 3, 150).needs = PlanNeeds::kOtherRuntime;
+  add("megatron", 2, 150).planned.needs = PlanNeeds::kOtherRuntime;
+  add("fsdp", 3, 150).planned.needs = PlanNeeds::kOtherRuntime;
   EXPECT_THAT(finding(), AllOf(HasSubstr("megatron [3] and fsdp [3] tie"),
                                HasSubstr("had no rival"), Not(HasSubstr("fastest"))));
   samples = 4;
@@ -95,10 +95,11 @@ TEST_F(OneScreen, IsUnsureOnlyIfTheLeaderOrTheBaselineIsDistrusted) {
   add("optimal", 2, 150);
   add("wfbp", 3, 300);
   for (CaseRecord& record : cases) {
-    record.flags = {"drift"};
-    EXPECT_EQ(finding().starts_with("Unsure"), record.strategy != "wfbp") << record.strategy;
-    EXPECT_THAT(printed(), ContainsRegex("\n" + record.strategy + " [^\n]*!\n"));
-    record.flags.clear();
+    record.outcome.flags = {Flag::kDrift};
+    EXPECT_EQ(finding().starts_with("Unsure"), record.choice.strategy != "wfbp")
+        << record.choice.strategy;
+    EXPECT_THAT(printed(), ContainsRegex("\n" + record.choice.strategy + " [^\n]*!\n"));
+    record.outcome.flags = {};
   }
 }
 
@@ -119,8 +120,8 @@ TEST_F(OneScreen, AScoreNeedsTheMostThatAnyOfItsPlansNeeds) {
   for (const char* name : {"a", "b"}) {
     model = name;
     add("ddp", 1, 200);
-    add("priority", 2, 150).needs = model == "a" ? PlanNeeds::kDdp : PlanNeeds::kNoClipping;
-    add("deferred_gather", 3, 170).needs = PlanNeeds::kOtherRuntime;
+    add("priority", 2, 150).planned.needs = model == "a" ? PlanNeeds::kDdp : PlanNeeds::kNoClipping;
+    add("deferred_gather", 3, 170).planned.needs = PlanNeeds::kOtherRuntime;
   }
   EXPECT_THAT(finding(), StartsWith("priority [1] is the fastest, at -25.0 %."));
   const Screen screen = screen_of(cases);
@@ -143,8 +144,8 @@ TEST_F(OneScreen, TheLegendExplainsOnlyWhatIsShown) {
 TEST_F(OneScreen, AFailedCaseKeepsItsRowOrGetsAWarning) {
   add("ddp", 1, 100, 50, 25);
   skip("wfbp");
-  cases.back().status = CaseStatus::kFailed;
-  cases.back().reason = "element 3 is wrong";
+  cases.back().outcome.status = CaseStatus::kFailed;
+  cases.back().outcome.reason = "element 3 is wrong";
   EXPECT_THAT(printed(), ContainsRegex("\nwfbp +failed: element 3 is wrong\n"));
   model = "other";
   add("ddp", 1, 100, 50, 25);
@@ -156,7 +157,7 @@ TEST_F(OneScreen, AFailedCaseKeepsItsRowOrGetsAWarning) {
 TEST_F(OneScreen, OneJobBesideASkippedOneGetsTheTableOfOneJob) {
   ratio = 1.5;
   skip("ddp");
-  cases.back().ratio_fit->skipped = cases.back().reason = "the network is too fast";
+  cases.back().job.ratio_fit->skipped = cases.back().outcome.reason = "the network is too fast";
   ratio = 0;
   add("ddp", 1, 100, 50, 25);
   add("wfbp", 2, 100, 50, 10);
@@ -178,8 +179,8 @@ TEST_F(OneScreen, NoTableSplitsOrOverflowsWhateverItsNames) {
     const std::string rival = any_name(0);
     for (std::size_t job = 0; job < jobs; ++job) {
       model = any_name(job);
-      add("ddp", 1, 1000, 500, 250).flags = {"drift"};
-      add(rival.c_str(), 2, 1000, 500, 125).needs = PlanNeeds::kOtherRuntime;
+      add("ddp", 1, 1000, 500, 250).outcome.flags = {Flag::kDrift};
+      add(rival.c_str(), 2, 1000, 500, 125).planned.needs = PlanNeeds::kOtherRuntime;
     }
     set_compute_and_ratio(1000, 1);
     const std::size_t width = 80 + random() % 60;
@@ -194,10 +195,10 @@ TEST_F(OneScreen, NoTableSplitsOrOverflowsWhateverItsNames) {
 
 TEST_F(OneScreen, WarnsOfStepsThatStallButNotOfOne) {
   samples = 20;
-  add("ddp", 1, 100).samples_ns[3] *= 20;
+  add("ddp", 1, 100).timed.samples_ns[3] *= 20;
   add("wfbp", 2, 100);
   EXPECT_EQ(warning_on(cases, Warning::kStalledSteps), "");
-  for (const std::size_t step : {2U, 7U, 12U, 17U}) cases[1].samples_ns[step] *= 4.5;
+  for (const std::size_t step : {2U, 7U, 12U, 17U}) cases[1].timed.samples_ns[step] *= 4.5;
   EXPECT_THAT(warning_on(cases, Warning::kStalledSteps),
               StartsWith("In wfbp, some steps stalled, so the mean step is up to 70"));
   EXPECT_THAT(printed(), HasSubstr("some steps stalled"));
@@ -220,7 +221,7 @@ TEST_F(OneScreen, TooFewSamplesNameTheLimitThatStoppedThem) {
                                         {"max", "--samples"},
                                         {"target", "--samples"},
                                         {"signal", "let the run finish"}}) {
-    for (CaseRecord& record : cases) record.stopped = stopped;
+    for (CaseRecord& record : cases) record.timed.stopped = stopped;
     EXPECT_THAT(headlines_text(cases, decide_verdict(cases)), HasSubstr(remedy)) << stopped;
   }
 }

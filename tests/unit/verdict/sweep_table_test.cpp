@@ -14,19 +14,19 @@ std::vector<CaseRecord> swept_records(int ranks) {
                                         {"max_ctas=8", 106e6},
                                         {"register_buffers=true", 101e6}}) {
     CaseRecord& record = records.emplace_back();
-    record.strategy = "ddp";
-    record.ranks = ranks;
-    record.status = CaseStatus::kOk;
-    record.sweep = setting;
-    record.summary.emplace().count = 20;
-    record.summary->median = median;
-    record.summary->interval.low = median - 1e6;
-    record.summary->interval.high = median + 1e6;
-    record.breakdown.emplace().busy_ns = 18e6;
+    record.choice.strategy = "ddp";
+    record.job.ranks = ranks;
+    record.outcome.status = CaseStatus::kOk;
+    record.choice.sweep = setting;
+    record.timed.summary.emplace().count = 20;
+    record.timed.summary->median = median;
+    record.timed.summary->interval.low = median - 1e6;
+    record.timed.summary->interval.high = median + 1e6;
+    record.recorded.breakdown.emplace().busy_ns = 18e6;
     record.compute_alone_ns = 100e6;
-    record.tax_ns = 2e6;
+    record.recorded.compute_slowdown_ns = 2e6;
   }
-  records.back().not_used = "register_buffers not used because of a test";
+  records.back().outcome.not_used = "register_buffers not used because of a test";
   return records;
 }
 
@@ -40,7 +40,7 @@ TEST(SweepTable, NamesTheBestOfTheSettingsThatTookEffectAndItsTies) {
 
 TEST(SweepTable, NamesNoBestSettingFromTooFewSamples) {
   std::vector<CaseRecord> records = swept_records(4);
-  for (CaseRecord& record : records) record.summary->count = 2;
+  for (CaseRecord& record : records) record.timed.summary->count = 2;
   EXPECT_THAT(screen_text(screen_of(records)),
               testing::HasSubstr("too few samples to name a best setting"));
 }

@@ -19,20 +19,20 @@ class TimedCasesTest : public ::testing::Test {
   CaseRecord& add(const char* strategy, std::size_t first_bucket, double compute, double busy = 0,
                   double exposed = 0) {
     CaseRecord& record = cases.emplace_back();
-    record.workload = model;
-    record.ranks = 2;
-    if (ratio > 0) record.ratio_fit = RatioFit{ratio, false, 1, ""};
-    record.compressor = compressor;
-    record.strategy = strategy;
-    record.options.set("unit", "tensor");
-    record.status = CaseStatus::kOk;
-    record.plan = plan_from_ends(strategy, {first_bucket, 99});
-    record.block = block;
-    record.predicted_ns = 1e6 * (compute + exposed);
+    record.job.model = model;
+    record.job.ranks = 2;
+    if (ratio > 0) record.job.ratio_fit = RatioFit{ratio, false, 1, ""};
+    record.set.compressor = compressor;
+    record.choice.strategy = strategy;
+    record.choice.options.set("unit", "tensor");
+    record.outcome.status = CaseStatus::kOk;
+    record.planned.plan = plan_from_ends(strategy, {first_bucket, 99});
+    record.timed.block = block;
+    record.predicted.step_ns = 1e6 * (compute + exposed);
     for (int i = 0; i < samples; ++i)
-      record.samples_ns.push_back(1e6 * (compute + exposed) * (1 + noise * normal(random)));
-    record.summary = summarize(record.samples_ns, record.block, 1);
-    Breakdown& breakdown = record.breakdown.emplace();
+      record.timed.samples_ns.push_back(1e6 * (compute + exposed) * (1 + noise * normal(random)));
+    record.timed.summary = summarize(record.timed.samples_ns, record.timed.block, 1);
+    Breakdown& breakdown = record.recorded.breakdown.emplace();
     breakdown.iteration_ns = 1e6 * (compute + exposed);
     breakdown.busy_ns = 1e6 * busy;
     breakdown.hidden_ns = 1e6 * (busy - exposed);
@@ -41,9 +41,9 @@ class TimedCasesTest : public ::testing::Test {
 
   void skip(const char* strategy) {
     CaseRecord& record = add(strategy, 98, 1);
-    record.status = CaseStatus::kSkipped;
-    record.summary.reset();
-    record.predicted_ns.reset();
+    record.outcome.status = CaseStatus::kSkipped;
+    record.timed.summary.reset();
+    record.predicted.step_ns.reset();
   }
 
   std::vector<CaseRecord> cases;

@@ -31,7 +31,7 @@ std::vector<SimulatedSetting> settings_of(const Simulation& simulation,
                                           const std::vector<Scenario>& scenarios,
                                           std::vector<std::vector<Candidate>> candidates) {
   std::vector<SimulatedSetting> settings;
-  std::map<JobKey, std::size_t> known;
+  std::map<JobInputs, std::size_t> known;
   std::size_t next_case = 0;
   for (std::size_t i = 0; i < scenarios.size(); ++i) {
     const Scenario& scenario = scenarios[i];

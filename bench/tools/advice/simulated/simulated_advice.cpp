@@ -273,7 +273,7 @@ void add_findings(const Simulation& simulation, const Job& job, std::span<const 
 void note_scaled_costs(const Scenario& scenario, std::span<const CaseRecord> cases,
                        SettingAdvice& advice) {
   const auto scaled = [&](std::size_t i) {
-    return cases[i].within_optimal && std::ranges::count(cases[i].flags, "costs_scaled") > 0;
+    return cases[i].predicted.within_optimal && cases[i].outcome.flags.has(Flag::kCostsScaled);
   };
   const bool measured =
       scenario.network != nullptr && !scenario.network->cluster.measurements.empty();
@@ -343,7 +343,7 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
                                               bool detailed) {
   const std::span<const CaseRecord> cases = result.cases;
   const std::span<const CaseRow> rows = result.verdict.rows;
-  const auto has_time = [&](std::size_t i) { return cases[i].predicted_ns.has_value(); };
+  const auto has_time = [&](std::size_t i) { return cases[i].predicted.step_ns.has_value(); };
   if (std::ranges::none_of(setting.cases, has_time)) return std::nullopt;
   const std::vector<std::string> left_out = add_compressors(simulation, setting, detailed);
   if (setting.candidates.empty()) return std::nullopt;
@@ -362,8 +362,8 @@ std::optional<SettingAdvice> simulated_advice(const Simulation& simulation,
   question.baseline = 0;
   question.training = job.training;
   // Layer times that were scaled to a ratio match no batch size, so there is no throughput.
-  if (!first.ratio_fit) question.samples_per_step = samples_per_step(first, question.training);
-  question.artificial = first.ratio_fit && first.ratio_fit->is_artificial();
+  if (!first.job.ratio_fit) question.samples_per_step = samples_per_step(first, question.training);
+  question.artificial = first.job.ratio_fit && first.job.ratio_fit->is_artificial();
   question.sequence_length = scenario.workload->sequence_length;
   question.compute_ns = question.candidates[0].compute_ns;
   question.sends = scenario.ranks > 1;

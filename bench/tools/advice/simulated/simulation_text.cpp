@@ -47,8 +47,8 @@ std::string simulation_text(const Result& result, bool all, const ScreenPaths& p
   const std::vector<CaseRecord>& cases = result.cases;
   // If one reason skips all cases, the error says everything.
   const auto skipped_alike = [&](const CaseRecord& record) {
-    return !record.predicted_ns && !is_skipped(record.ratio_fit) &&
-           record.reason == cases.front().reason;
+    return !record.predicted.step_ns && !is_skipped(record.job.ratio_fit) &&
+           record.outcome.reason == cases.front().outcome.reason;
   };
   if (std::ranges::all_of(cases, skipped_alike)) return paths.files;
   const std::string advice = advice_text(*result.advice);

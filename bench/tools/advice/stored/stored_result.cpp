@@ -5,78 +5,45 @@
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/diagnose/case_diagnosis.hpp"
-#include "bench/diagnose/case_exposure.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/result_reader.hpp"
-#include "bench/result/trust.hpp"
 #include "bench/tools/advice/advice_files.hpp"
 #include "bench/tools/advice/advice_text.hpp"
 #include "bench/tools/advice/result_advice.hpp"
 #include "bench/tools/advice/simulated/advised_simulation.hpp"
 #include "bench/tools/simulator/stored_simulation.hpp"
-#include "bench/verdict/decide.hpp"
 #include "bench/verdict/rows.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <fstream>
-#include <sstream>
 #include <utility>
 
 namespace mergewise {
 namespace {
 
-using ParseEvent = nlohmann::json::parse_event_t;
-
-void load_profile_of(const CaseRecord& record, const nlohmann::json& document, Result& result) {
-  if (!result.profiles.contains(record.profile)) {
-    const std::string text = document.at("profiles").at(record.profile).dump();
-    const std::string name = fmt::format("profile '{}'", excerpt(record.profile));
-    result.profiles[record.profile] = profile_from(parse_text(text, name, kDataLimits));
-  }
-  check(record.plan, result.profiles[record.profile].tensors.size());
-}
-
-Result stored_result(nlohmann::json& document) {
-  Result result;
-  result.name = document.value("name", "");
-  *result.config = document.value("config", nlohmann::json());
-  result.simulated = document.at("simulated");
-  for (nlohmann::json& stored : document.at("cases")) {
-    CaseRecord& record = result.cases.emplace_back(case_with_timeline(stored, result.simulated));
-    record.block = std::max(document.value("/config/iterations/block"_json_pointer, std::size_t{1}),
-                            std::size_t{1});
-    if (!has_timeline(record, result.simulated) &&
-        !(is_timed(record) && !record.plan.groups.empty()))
-      continue;
-    load_profile_of(record, document, result);
-  }
-  return result;
-}
-
-bool has_other_advice(const nlohmann::json& document, std::optional<Framework> framework) {
-  if (!framework || !document.contains("advice") || document.at("advice").is_null()) return false;
-  const nlohmann::json& settings = document.at("advice").at("settings");
+bool has_other_advice(const nlohmann::json& advice, std::optional<Framework> framework) {
+  if (!framework || advice.is_null()) return false;
+  const nlohmann::json& settings = advice.at("settings");
   return std::any_of(settings.begin(), settings.end(), [&](const nlohmann::json& setting) {
     return setting.value("framework", "") != rules_of(*framework).id;
   });
 }
 
-// An older result, or that of an interrupted run, has no advice yet.
-void add_advice(nlohmann::json& document, const Result& result,
-                std::optional<Framework> framework) {
-  if (document["advice"].is_null() || has_other_advice(document, framework))
-    document["advice"] =
-        advice_json(advise_on(result, {framework, document.contains("recommendation")}));
+nlohmann::json advice_for(const Result& result, std::optional<Framework> framework) {
+  if (!result.advice->is_null() && !has_other_advice(*result.advice, framework))
+    return *result.advice;
+  return advice_json(advise_on(
+      result, {.framework = framework, .one_compressor = !result.recommendation->is_null()}));
 }
 
 // A simulation stores only what its own framework can set, so another one needs a new simulation.
 nlohmann::json for_framework(const std::filesystem::path& file,
                              std::optional<Framework> framework) {
   nlohmann::json document = read_result_document(file);
-  if (!document.value("simulated", false) || !has_other_advice(document, framework))
+  if (!document.value("simulated", false) ||
+      !has_other_advice(document.value("advice", nlohmann::json()), framework))
     return document;
   nlohmann::json again;
   try {
@@ -97,27 +64,21 @@ nlohmann::json for_framework(const std::filesystem::path& file,
   return again;
 }
 
-// Applies `read` to the file's document, and names the file if that finds it damaged.
-template <typename Read>
-auto reading(const std::filesystem::path& file, std::optional<Framework> framework,
-             const Read& read) {
-  const auto damaged = [&](const std::exception& error) {
-    return InputError(fmt::format(
-        "{} is not a whole result ({}): give the result.json of `mergewise run` or `simulate`",
-        file.string(), excerpt(error.what(), 200)));
-  };
+// Names the file if `read` finds it damaged.
+auto reading(const std::filesystem::path& file, const auto& read) {
   try {
-    return read(for_framework(file, framework));
+    return read();
   } catch (const nlohmann::json::exception& error) {
-    throw damaged(error);
+    throw DamagedResult(file, error);
   } catch (const InputError& error) {
-    throw damaged(error);
+    throw DamagedResult(file, error);
   }
 }
 
 DiagnosedResult diagnosed(nlohmann::json document, const std::filesystem::path& file,
                           std::optional<Framework> framework) {
-  Result result = stored_result(document);
+  Result result = result_from(document);
+  for (CaseRecord& record : result.cases) record.diagnosis = {};
   diagnose_cases(result.cases, result.profiles, result.simulated);
   nlohmann::json cases = nlohmann::json::array();
   std::int64_t without = 0;
@@ -126,11 +87,12 @@ DiagnosedResult diagnosed(nlohmann::json document, const std::filesystem::path& 
     nlohmann::json named{{"diagnosis", *result.cases[i].diagnosis}};
     for (const char* key : {"workload", "strategy", "options", "compressor", "ranks", "cluster",
                             "accelerator", "gbps", "status"}) {
-      named[key] = stored.at(key);
+      named[key] = stored.value(key, nlohmann::json());
     }
     cases.push_back(std::move(named));
     if (result.cases[i].diagnosis->is_null()) {
       ++without;
+      stored.erase("diagnosis");
     } else {
       stored["diagnosis"] = *result.cases[i].diagnosis;
     }
@@ -140,7 +102,7 @@ DiagnosedResult diagnosed(nlohmann::json document, const std::filesystem::path& 
   if (!text.empty() && without > 0) {
     text += fmt::format("Left out: {} without a timeline.\n", counted(without, "case"));
   }
-  add_advice(document, result, framework);
+  document["advice"] = advice_for(result, framework);
   if (!text.empty())
     text = fit_to_terminal(text) + "\n" + advice_text(with_plan_paths(document["advice"], file));
   nlohmann::json diagnosis{{"schema", "mergewise/diagnosis/1"}, {"cases", std::move(cases)}};
@@ -155,55 +117,18 @@ DiagnosedResult diagnosed(nlohmann::json document, const std::filesystem::path& 
 
 }  // namespace
 
-std::optional<std::filesystem::path> as_result_file(const std::filesystem::path& path) {
-  std::error_code ignored;
-  const auto file = std::filesystem::is_directory(path, ignored) ? path / "result.json" : path;
-  if (!std::filesystem::is_regular_file(file, ignored)) return std::nullopt;
-  // A result's keys come early, and the parser would keep any amount of blanks in memory.
-  std::string head(std::size_t{4} << 20, ' ');
-  std::ifstream(file, std::ios::binary).read(head.data(), std::ssize(head));
-  std::istringstream stream(std::move(head));
-  bool result = false;
-  const auto look = [&](int depth, ParseEvent event, const nlohmann::json& value) {
-    const bool key = depth == 1 && event == ParseEvent::key;
-    result =
-        result || (key && (value == "cases" || value == "calibrations" || value == "profiles"));
-    const bool trace =
-        (key && value == "traceEvents") || (depth == 0 && event == ParseEvent::array_start);
-    // The parser cannot be told to stop, but it stops at the end of its input.
-    if (result || trace || depth > kDataLimits.max_depth) stream.seekg(0, std::ios::end);
-    return true;
-  };
-  [[maybe_unused]] const auto beginning = nlohmann::json::parse(stream, look, false);
-  return result ? std::optional(file) : std::nullopt;
-}
-
-Result finished_result(const std::filesystem::path& file) {
-  return reading(file, std::nullopt, [&](nlohmann::json document) {
-    Result result = stored_result(document);
-    if (result.cases.empty()) throw InputError("it has no case");
-    for (const CaseRecord& record : result.cases) {
-      if (!record.plan.groups.empty()) load_profile_of(record, document, result);
-    }
-    *result.environment = document.at("environment");
-    result.complete = document.at("complete");
-    // Only which profiles were calibrated matters to the terminal.
-    for (const nlohmann::json& stored : document.value("calibrations", nlohmann::json::array()))
-      result.calibrations.emplace_back().profile = stored.value("profile", "");
-    result.verdict = decide_verdict(StepEvidence(result.cases, result.simulated));
-    add_advice(document, result, std::nullopt);
-    *result.advice = std::move(document["advice"]);
-    *result.advice = with_plan_paths(std::move(*result.advice), file);
+void complete_advice(Result& result, const std::filesystem::path& file) {
+  reading(file, [&] {
+    *result.advice = with_plan_paths(advice_for(result, std::nullopt), file);
     static_cast<void>(advice_text(*result.advice));  // Damage must show here, with the file's name.
-    return result;
   });
 }
 
 DiagnosedResult stored_advice(const std::filesystem::path& file,
                               std::optional<Framework> framework) {
-  return reading(file, framework, [&](nlohmann::json document) {
-    add_advice(document, stored_result(document), framework);
-    const nlohmann::json& advice = document["advice"];
+  return reading(file, [&] {
+    nlohmann::json document = for_framework(file, framework);
+    const nlohmann::json advice = advice_for(result_from(document), framework);
     std::string text = advice_text(with_plan_paths(advice, file));
     if (text.empty()) text = advice.at("headline").get<std::string>() + "\n";
     DiagnosedResult found{{}, {}, std::move(text)};
@@ -214,9 +139,8 @@ DiagnosedResult stored_advice(const std::filesystem::path& file,
 
 DiagnosedResult diagnose_result(const std::filesystem::path& file,
                                 std::optional<Framework> framework) {
-  DiagnosedResult found = reading(file, framework, [&](nlohmann::json document) {
-    return diagnosed(std::move(document), file, framework);
-  });
+  DiagnosedResult found =
+      reading(file, [&] { return diagnosed(for_framework(file, framework), file, framework); });
   if (found.text.empty()) {
     throw InputError(fmt::format(
         "{} has no case with a timeline to diagnose: a simulation keeps timelines for up to 500 "

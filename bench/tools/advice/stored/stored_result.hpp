@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads a result file that any build wrote, to print it or to diagnose its cases again.
+// Advises on a stored result, and diagnoses its cases again.
 #pragma once
 
 #include "bench/config/json_member.hpp"
@@ -12,14 +12,9 @@
 
 namespace mergewise {
 
-/// Returns the path, or the result.json in it if it is a directory, if that file looks like a
-/// result and not like a trace. It reads only up to the first key that tells the two apart.
-[[nodiscard]] std::optional<std::filesystem::path> as_result_file(
-    const std::filesystem::path& path);
-
-/// Returns the cases with their plans, profiles, verdict and advice. Throws an InputError that
-/// names the file if it is unreadable, is not a result, is damaged, or has no case.
-[[nodiscard]] Result finished_result(const std::filesystem::path& file);
+/// Gives the result of `file` the advice that it lacks if it is older or was interrupted, and makes
+/// the advice name the plan files beside it. Throws DamagedResult.
+void complete_advice(Result& result, const std::filesystem::path& file);
 
 struct DiagnosedResult {
   JsonMember result;     ///< the file's document, with a new diagnosis in each case

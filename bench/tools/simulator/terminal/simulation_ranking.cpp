@@ -24,8 +24,8 @@ std::string title_of(const CaseRecord& record, const CaseRow& row) {
 
 std::vector<std::string> scenario_cells(const CaseRecord& record, const CaseRow& row,
                                         const std::string& change) {
-  if (!record.predicted_ns) return {row.label, "-", "-", "-", "-", "-", status_remark(row)};
-  const Nanoseconds time = record.predicted.iteration_ns;
+  if (!record.predicted.step_ns) return {row.label, "-", "-", "-", "-", "-", status_remark(row)};
+  const Nanoseconds time = *record.predicted.step_ns;
   return {row.label,
           buckets_text(row),
           time_cell(time),
@@ -38,7 +38,8 @@ std::vector<std::string> scenario_cells(const CaseRecord& record, const CaseRow&
 std::string scenario_table(const Result& result, const JobRanking& scenario) {
   const SimulatedCases set = cases_in(result.cases, scenario);
   const std::string title = title_of(set[0], result.verdict.rows[scenario.cases[0]]);
-  if (is_skipped(set[0].ratio_fit)) return title + wrapped_line("Skipped: " + set[0].reason + ".");
+  if (is_skipped(set[0].job.ratio_fit))
+    return title + wrapped_line("Skipped: " + set[0].outcome.reason + ".");
   const bool has_baseline = result.verdict.shown_baseline(scenario).has_value();
   const auto change_of = [&](std::size_t index) -> std::string {
     if (has_baseline) return change_cell(result.verdict, index);

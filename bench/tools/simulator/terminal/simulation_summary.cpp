@@ -27,14 +27,15 @@ double times_as_long(Nanoseconds time, Nanoseconds least) {
 
 std::string workload_text(const CaseRecord& record) {
   std::string text = workload_label(record);
-  if (!record.accelerator.empty()) text += fmt::format(", on {}", record.accelerator);
+  if (!record.job.accelerator.empty()) text += fmt::format(", on {}", record.job.accelerator);
   return text;
 }
 
 const RankedCase* row_with_strategy(SimulatedCases cases, const JobRanking& scenario,
                                     const std::string& strategy) {
-  const auto found = std::ranges::find(
-      scenario.rows, strategy, [&](const RankedCase& row) { return cases[row.index].strategy; });
+  const auto found = std::ranges::find(scenario.rows, strategy, [&](const RankedCase& row) {
+    return cases[row.index].choice.strategy;
+  });
   return found == scenario.rows.end() ? nullptr : &*found;
 }
 
@@ -123,7 +124,7 @@ std::vector<std::string> workload_row(SimulatedCases cases, std::span<const JobR
   const auto factor = [&](double gain) { return fmt::format("{:.2f} x", gain); };
   const CaseRecord& first = cases[scenarios.front().cases.front()];
   return {workload_text(first),
-          first.compressor,
+          first.set.compressor,
           by_wfbp.text(),
           by_single.text(),
           gains.empty() ? "-" : factor(median(gains)),
@@ -162,12 +163,14 @@ std::string gains_table(SimulatedCases cases, const StrategyVerdict& verdict) {
     const CaseRecord& ddp = cases[*scenario.baseline];
     const RankedCase& fastest = scenario.rows.front();
     const std::optional<StepChange> change = verdict.shown_change(fastest);
-    std::string network = ddp.cluster.empty() ? "the profile's" : ddp.cluster;
-    if (ddp.gbps > 0 && !ddp.one_node) network += fmt::format(" at {:.6g} Gbit/s", ddp.gbps);
-    rows.push_back(
-        {workload_text(ddp), ddp.compressor, network, fmt::format("{}", ddp.ranks),
-         time_cell(ddp.predicted_ns.value_or(0)) + (exceeds_memory(ddp) ? " (exceeds memory)" : ""),
-         time_cell(fastest.step_ns), change_text(change ? change->value : 0)});
+    std::string network = ddp.job.cluster.empty() ? "the profile's" : ddp.job.cluster;
+    if (ddp.job.gbps > 0 && !ddp.job.one_node)
+      network += fmt::format(" at {:.6g} Gbit/s", ddp.job.gbps);
+    rows.push_back({workload_text(ddp), ddp.set.compressor, network,
+                    fmt::format("{}", ddp.job.ranks),
+                    time_cell(ddp.predicted.step_ns.value_or(0)) +
+                        (exceeds_memory(ddp) ? " (exceeds memory)" : ""),
+                    time_cell(fastest.step_ns), change_text(change ? change->value : 0)});
   }
   if (rows.empty()) return "";
   return wrapped_line("The fastest strategy against DDP's default:") +

@@ -50,13 +50,13 @@ TEST(ListSets, AResumedRunLeavesOutWhatItHasRecordsOf) {
 TEST(ListSets, AResumedRunKnowsAJobWhoseBatchItChose) {
   const RunSettings settings{config_with({{"ddp", {}}}), {job("a", RatioFit{1, true})}};
   CaseRecord record;
-  record.workload = "a";
-  record.batch = 96;
-  record.ranks = 2;
-  record.compressor = "none";
-  record.ratio_fit = RatioFit{1, true};
+  record.job.model = "a";
+  record.job.batch = 96;
+  record.job.ranks = 2;
+  record.set.compressor = "none";
+  record.job.ratio_fit = RatioFit{1, true};
   EXPECT_TRUE(list_sets(settings, sets_of({record})).empty());
-  record.ranks = 4;
+  record.job.ranks = 4;
   EXPECT_EQ(list_sets(settings, sets_of({record})).size(), 1U);
 }
 

@@ -79,10 +79,10 @@ TEST(CompressedSet, AStrategyThatSendsDenseGradientsOnlyIsLeftOutWithTheReason) 
   EXPECT_THAT(set.planned.left_out[0].reason, HasSubstr("sends uncompressed gradients only"));
   const auto records = set.records().cases(unmeasured(set));
   ASSERT_EQ(records.size(), 2U);
-  EXPECT_EQ(records[1].strategy, "dear");
-  EXPECT_EQ(records[1].status, CaseStatus::kSkipped);
-  EXPECT_FALSE(records[1].predicted_ns.has_value());
-  EXPECT_FALSE(records[1].compression.has_value());
+  EXPECT_EQ(records[1].choice.strategy, "dear");
+  EXPECT_EQ(records[1].outcome.status, CaseStatus::kSkipped);
+  EXPECT_FALSE(records[1].predicted.step_ns.has_value());
+  EXPECT_FALSE(records[1].timed.compression.has_value());
 }
 
 TEST(CompressedSet, ACostThatIsMissingIsAnErrorStill) {
@@ -110,16 +110,16 @@ TEST(CompressedSet, TheRecordSaysWhatGoesOverTheWire) {
   OneSet set = compressed_set(kTopk, {{"single", {}}});
   set.planned.strategies[0].error = CompressionError{0.5, 0.75};
   const auto records = set.records().cases(unmeasured(set));
-  EXPECT_EQ(records[0].compressor, "topk density=0.1");
-  ASSERT_TRUE(records[0].compression.has_value());
-  const CompressionRecord& record = *records[0].compression;
+  EXPECT_EQ(records[0].set.compressor, "topk density=0.1");
+  ASSERT_TRUE(records[0].timed.compression.has_value());
+  const CompressionRecord& record = *records[0].timed.compression;
   EXPECT_EQ(record.id, "topk");
   EXPECT_EQ(record.options.word("memory"), "residual");
   EXPECT_EQ(record.dense_bytes, 4400);
   EXPECT_EQ(record.memory_bytes, 4400);
   EXPECT_EQ(record.planned_bytes, 8 * 110);
-  EXPECT_EQ(record.copies, 3) << "three other ranks' messages";
-  EXPECT_EQ(record.dense_copies, 1.5);
+  EXPECT_EQ(record.planned_sent_bytes, 3 * 8 * 110) << "three other ranks' messages";
+  EXPECT_EQ(record.dense_sent_bytes, 1.5 * 4400);
   EXPECT_EQ(record.planned_compress_ns, 1000);
   EXPECT_EQ(record.planned_decompress_ns, 100);
   EXPECT_EQ(record.error->worst_tensor, 0.75);
@@ -130,19 +130,19 @@ TEST(CompressedSet, TheRecordHasTheMeanMessageOfRanksAndIterations) {
   const OneSet set = compressed_set({"dgc", {}}, {{"single", {}}});
   BenchmarkResult benchmark = unmeasured(set);
   benchmark.cases[0].messages = MessageTotals{4 * 10, 4 * 10 * 32, 5, 6};
-  const CompressionRecord record = *set.records().cases(benchmark)[0].compression;
+  const CompressionRecord record = *set.records().cases(benchmark)[0].timed.compression;
   EXPECT_EQ(record.message_bytes, 32);
   EXPECT_EQ(record.nans, 5U);
   EXPECT_EQ(record.infinities, 6U);
   benchmark.cases[0].messages = MessageTotals{};
-  EXPECT_FALSE(set.records().cases(benchmark)[0].compression->message_bytes.has_value());
+  EXPECT_FALSE(set.records().cases(benchmark)[0].timed.compression->message_bytes.has_value());
 }
 
 TEST(CompressedSet, DenseGradientsAreNotCompressed) {
   const OneSet set = compressed_set({"none", {}}, {{"single", {}}});
   const auto records = set.records().cases(unmeasured(set));
-  EXPECT_EQ(records[0].compressor, "none");
-  EXPECT_FALSE(records[0].compression.has_value());
+  EXPECT_EQ(records[0].set.compressor, "none");
+  EXPECT_FALSE(records[0].timed.compression.has_value());
 }
 
 TEST(CompressedSet, TheAllGatherIsWantedWhereACompressorGathers) {

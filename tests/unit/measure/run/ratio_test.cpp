@@ -105,7 +105,7 @@ TEST_F(RatioJobsTest, GetTheirBatchesOrSayWhatCanBeHad) {
   EXPECT_THAT(reason(5), ::testing::EndsWith("at most 1.5"));
 
   const RatioFit earlier{0.5, true};
-  EXPECT_EQ(searched({{job_id("resnet18", 4, earlier, 2), {4, earlier}}})[1].workload.batch, 4);
+  EXPECT_EQ(searched({{job_key("resnet18", 4, earlier, 2), {4, earlier}}})[1].workload.batch, 4);
 
   site_.rule.min_backward_ns = 35e6;
   const auto slowed = searched();
@@ -126,11 +126,11 @@ TEST_F(RatioJobsTest, EachModelIsSearchedInItsTurnAndOnlyOnce) {
   EXPECT_THAT(searches_, ::testing::IsEmpty());
   const LoadedWorkload& later = jobs.job_of(workloads_[2]);
   EXPECT_NEAR(later.workload.backward_ns(), 30e6, 1) << "the budget needs this estimate";
-  const nlohmann::json fitted = jobs.search(jobs.job_of(workloads_[0]));
+  Result unfinished;
+  unfinished.fitted_jobs = jobs.search(jobs.job_of(workloads_[0]));
   EXPECT_EQ(jobs.job_of(workloads_[1]).workload.batch, 6);
   EXPECT_TRUE(jobs.needs_search(later));
 
-  const nlohmann::json unfinished{{"cases", nlohmann::json::array()}, {"fitted_jobs", fitted}};
   EXPECT_EQ(searched(kept_fits(fitted_jobs_of(unfinished)))[1].workload.batch, 6);
   EXPECT_THAT(searches_, ::testing::ElementsAre("resnet18", "resnet50"));
 }

@@ -54,12 +54,13 @@ TEST(Records, APlanAndItsPredictionStandInTheRecord) {
   const OneSet set = two_strategies();
   const auto records = set.records().cases(measured(set, 4e6));
   ASSERT_EQ(records.size(), 2U);
-  EXPECT_EQ(records[0].strategy, "wfbp");
-  EXPECT_EQ(records[0].plan.ends(), (std::vector<std::size_t>{1, 2}));
-  EXPECT_DOUBLE_EQ(*records[0].predicted_ns, 4e6);  // 3 ms of compute, then the second collective
-  EXPECT_DOUBLE_EQ(*records[1].predicted_ns, 4e6);
-  EXPECT_DOUBLE_EQ(*records[0].optimal_ns, 4e6);
-  EXPECT_EQ(records[0].status, CaseStatus::kOk);
+  EXPECT_EQ(records[0].choice.strategy, "wfbp");
+  EXPECT_EQ(records[0].planned.plan.ends(), (std::vector<std::size_t>{1, 2}));
+  EXPECT_DOUBLE_EQ(*records[0].predicted.step_ns,
+                   4e6);  // 3 ms of compute, then the second collective
+  EXPECT_DOUBLE_EQ(*records[1].predicted.step_ns, 4e6);
+  EXPECT_DOUBLE_EQ(*records[0].predicted.optimal_ns, 4e6);
+  EXPECT_EQ(records[0].outcome.status, CaseStatus::kOk);
   EXPECT_DOUBLE_EQ(*records[0].compute_alone_ns, 3e6);
 }
 
@@ -99,16 +100,17 @@ TEST(Records, ARecordSaysWhetherItsStrategyMayBeatTheOptimum) {
   for (Group& group : set.planned.strategies[1].planned.plan.groups)
     group.release = BeforeForward{};
   const auto records = set.records().cases(measured(set, 4e6));
-  EXPECT_TRUE(records[0].within_optimal);
-  EXPECT_FALSE(records[1].within_optimal);
+  EXPECT_TRUE(records[0].predicted.within_optimal);
+  EXPECT_FALSE(records[1].predicted.within_optimal);
 }
 
 TEST(Records, TaxShowsOnlyWithRealWork) {
   const OneSet set = two_strategies();
-  EXPECT_FALSE(set.records().cases(measured(set, 4e6))[0].tax_ns.has_value());
+  EXPECT_FALSE(set.records().cases(measured(set, 4e6))[0].recorded.compute_slowdown_ns.has_value());
   const OneSet real =
       two_strategies([](RunConfig& config) { config.compute.mode = ComputeMode::kGemm; });
-  EXPECT_DOUBLE_EQ(*real.records().cases(measured(real, 4e6))[0].tax_ns, 0.5e6);
+  EXPECT_DOUBLE_EQ(*real.records().cases(measured(real, 4e6))[0].recorded.compute_slowdown_ns,
+                   0.5e6);
 }
 
 TEST(Records, AFailedVerificationHasItsReasonAndNoSummary) {
@@ -117,9 +119,9 @@ TEST(Records, AFailedVerificationHasItsReasonAndNoSummary) {
   benchmark.cases[1] = BenchmarkCaseResult{};
   benchmark.cases[1].failure = "element 3 is wrong";
   const auto record = set.records().cases(benchmark)[1];
-  EXPECT_EQ(record.status, CaseStatus::kFailed);
-  EXPECT_EQ(record.reason, "element 3 is wrong");
-  EXPECT_FALSE(record.summary.has_value());
+  EXPECT_EQ(record.outcome.status, CaseStatus::kFailed);
+  EXPECT_EQ(record.outcome.reason, "element 3 is wrong");
+  EXPECT_FALSE(record.timed.summary.has_value());
 }
 
 TEST(Records, AnInterruptedContestIsPartialAndKeepsItsSamples) {
@@ -127,8 +129,8 @@ TEST(Records, AnInterruptedContestIsPartialAndKeepsItsSamples) {
   BenchmarkResult benchmark = measured(set, 4e6);
   benchmark.interrupted = true;
   const auto record = set.records().cases(benchmark)[0];
-  EXPECT_EQ(record.status, CaseStatus::kPartial);
-  EXPECT_EQ(record.samples_ns.size(), 20U);
+  EXPECT_EQ(record.outcome.status, CaseStatus::kPartial);
+  EXPECT_EQ(record.timed.samples_ns.size(), 20U);
 }
 
 TEST(Records, AHostThatNeedsMostOfTheStepIsFlaggedWithARemedy) {
@@ -137,8 +139,8 @@ TEST(Records, AHostThatNeedsMostOfTheStepIsFlaggedWithARemedy) {
   benchmark.cases[0].enqueue_ns = 3.9e6;
   benchmark.cases[1].enqueue_ns = 2e6;
   const auto records = set.records().cases(benchmark);
-  EXPECT_THAT(records[0].flags, Contains("host_bound"));
-  EXPECT_THAT(records[1].flags, Not(Contains("host_bound")));
+  EXPECT_THAT(records[0].outcome.flags.names(), Contains("host_bound"));
+  EXPECT_THAT(records[1].outcome.flags.names(), Not(Contains("host_bound")));
   EXPECT_THAT(warning_on(records, Warning::kHostBound), testing::HasSubstr("larger batch"));
 }
 
@@ -147,7 +149,7 @@ TEST(Records, MachineBoundNeedsOverrunsThatCostFivePercentWhateverWasPredicted) 
   const auto flags = [&](Nanoseconds step, std::vector<Nanoseconds> overruns) {
     BenchmarkResult benchmark = measured(set, step);
     benchmark.cases[0].overruns_ns = std::move(overruns);
-    return set.records().cases(benchmark)[0].flags;
+    return set.records().cases(benchmark)[0].outcome.flags.names();
   };
   EXPECT_THAT(flags(6e6, {0.29e6}), Not(Contains("machine_bound")));
   EXPECT_THAT(flags(4e6, {0.21e6}), Contains("machine_bound")) << "although 4 ms were predicted";
@@ -160,16 +162,16 @@ TEST(Records, FewSamplesAndADriftAreFlagged) {
   BenchmarkResult benchmark = measured(set, 4e6, 9);
   double factor = 1;
   for (Nanoseconds& sample : benchmark.cases[0].samples_ns) sample *= factor += 0.01;
-  const auto flags = set.records().cases(benchmark)[0].flags;
+  const auto flags = set.records().cases(benchmark)[0].outcome.flags.names();
   EXPECT_THAT(flags, Contains("few_samples"));
   EXPECT_THAT(flags, Contains("drift"));
-  EXPECT_THAT(set.records().cases(measured(set, 4e6))[0].flags, testing::IsEmpty());
+  EXPECT_THAT(set.records().cases(measured(set, 4e6))[0].outcome.flags.names(), testing::IsEmpty());
 }
 
 TEST(Records, TheResultKeepsRank0sSpansAndTheTraceAllRanks) {
   const OneSet set = two_strategies();
   const BenchmarkResult benchmark = measured(set, 4e6);
-  EXPECT_EQ(set.records().cases(benchmark)[0].spans.size(), 1U);
+  EXPECT_EQ(set.records().cases(benchmark)[0].recorded.spans.size(), 1U);
   ASSERT_EQ(set.records().traces(benchmark).size(), 2U);
   EXPECT_EQ(set.records().traces(benchmark)[0].spans.size(), 2U);
 }

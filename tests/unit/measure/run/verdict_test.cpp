@@ -2,7 +2,7 @@
 #include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/records.hpp"
 #include "bench/result/comparisons.hpp"
-#include "bench/result/result_reader.hpp"
+#include "bench/result/result_json.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/tools/advice/result_advice.hpp"
 #include "tests/support/one_set.hpp"
@@ -18,14 +18,14 @@ namespace {
 // The interval of the median reaches `spread` milliseconds to each side.
 CaseRecord judged_case(const char* strategy, std::size_t first_end, double ms, double spread) {
   CaseRecord record;
-  record.workload = "tiny";
-  record.strategy = strategy;
-  record.options = make_strategy(strategy)->recorded({});
-  record.status = CaseStatus::kOk;
-  record.plan = plan_from_ends(strategy, {first_end, 9});
-  record.summary.emplace().count = 50;
-  record.summary->median = ms * 1e6;
-  record.summary->interval = {(ms - spread) * 1e6, (ms + spread) * 1e6, 0.95};
+  record.job.model = "tiny";
+  record.choice.strategy = strategy;
+  record.choice.options = make_strategy(strategy)->recorded({});
+  record.outcome.status = CaseStatus::kOk;
+  record.planned.plan = plan_from_ends(strategy, {first_end, 9});
+  record.timed.summary.emplace().count = 50;
+  record.timed.summary->median = ms * 1e6;
+  record.timed.summary->interval = {(ms - spread) * 1e6, (ms + spread) * 1e6, 0.95};
   return record;
 }
 
@@ -43,8 +43,8 @@ SettingAdvice advice_with(std::vector<CaseRecord> cases) {
   tensors.resize(9);
   for (ProfileTensor& tensor : tensors) tensor.bytes = 4;
   for (CaseRecord& record : cases) {
-    record.ranks = 2;
-    if (record.strategy == "ddp") tensors[record.plan.ends()[0] - 1].bytes = 1 << 20;
+    record.job.ranks = 2;
+    if (record.choice.strategy == "ddp") tensors[record.planned.plan.ends()[0] - 1].bytes = 1 << 20;
   }
   result.cases = std::move(cases);
   return advise_on(result).at(0);
@@ -63,8 +63,8 @@ TEST(Verdicts, TheFileAndTheTerminalHaveTheSameGainWhereTheIntervalsOverlap) {
 
 TEST(Verdicts, DistrustIsStoredForEachCaseAndForTheRun) {
   std::vector cases{judged_case("ddp", 1, 100, 1), judged_case("wfbp", 2, 200, 1)};
-  cases[0].flags = {"oversubscribed"};
-  cases[1].flags = {"link_emulated", "machine_bound"};
+  cases[0].outcome.flags = {Flag::kOversubscribed};
+  cases[1].outcome.flags = {Flag::kLinkEmulated, Flag::kMachineBound};
   const auto document = document_with(cases);
   EXPECT_EQ(document["cases"][0]["trust"]["level"], "trusted");
   EXPECT_EQ(document["cases"][1]["trust"]["causes"], nlohmann::json({"machine_bound"}));
@@ -96,10 +96,10 @@ TEST(Verdicts, APlanIsFasterOnlyIfAllItsCasesAre) {
 TEST(Verdicts, CompareCompressorsButNeitherSettingsNorUntimedCases) {
   std::vector cases(5, judged_case("ddp", 1, 100, 1));
   cases[1] = judged_case("ddp", 1, 50, 1);
-  cases[1].compressor = "topk";
-  cases[2].ranks = 8;
-  cases[3].status = CaseStatus::kFailed;
-  cases[4].flags = {"shared_gpu"};
+  cases[1].set.compressor = "topk";
+  cases[2].job.ranks = 8;
+  cases[3].outcome.status = CaseStatus::kFailed;
+  cases[4].outcome.flags = {Flag::kSharedGpu};
   const auto found = compare_plans(cases);
   ASSERT_EQ(found.size(), 1U);
   EXPECT_THAT(found[0].against, testing::ElementsAre(0));
@@ -109,12 +109,10 @@ TEST(Verdicts, CompareCompressorsButNeitherSettingsNorUntimedCases) {
 
 TEST(Verdicts, AreTheSameForCasesThatWereReadBack) {
   std::vector cases{judged_case("ddp", 1, 100, 1), judged_case("horovod", 1, 120, 1)};
-  cases[1].plan.groups[1].release = NotBefore{5};
+  cases[1].planned.plan.groups[1].release = NotBefore{5};
   const auto document = document_with(cases);
   ASSERT_EQ(document["comparisons"].size(), 1U);
-  EXPECT_EQ(document_with({case_from_json(document["cases"][0]),
-                           case_from_json(document["cases"][1])})["comparisons"],
-            document["comparisons"]);
+  EXPECT_EQ(document_with(decode_result(document).cases)["comparisons"], document["comparisons"]);
 }
 
 // Eight tensors become ready 4 ms apart, so MG-WFBP merges all of them if the latency is above 4
@@ -147,24 +145,25 @@ std::vector<CaseRecord> calibrated_at(double latency_ms, double spread_ms,
 
 TEST(OtherPlan, IsReportedWithBothPredictionsWhereTheIntervalHoldsAThreshold) {
   const auto records = calibrated_at(4.2, 0.5);
-  ASSERT_TRUE(records[0].other_plan);
-  EXPECT_EQ(records[0].other_plan->costs, "low");
-  EXPECT_THAT(records[0].flags, testing::Contains("plan_sensitive"));
-  EXPECT_FALSE(records[1].other_plan);
+  ASSERT_TRUE(records[0].planned.other_plan);
+  EXPECT_EQ(records[0].planned.other_plan->costs, "low");
+  EXPECT_THAT(records[0].outcome.flags.names(), testing::Contains("plan_sensitive"));
+  EXPECT_FALSE(records[1].planned.other_plan);
   EXPECT_THAT(ranking(records),
               testing::ContainsRegex("could change 1 plan .* by up to -[0-9.]+ % .mg_wfbp on"));
-  EXPECT_NEAR(records[0].predicted_ns.value(), 53e6, 0.05e6);
-  EXPECT_NEAR(records[0].other_plan->predicted_ns, 45e6, 5e6);
-  const auto written = document_with(records)["cases"][0];
-  EXPECT_EQ(case_from_json(written).other_plan->predicted_ns, records[0].other_plan->predicted_ns);
+  EXPECT_NEAR(records[0].predicted.step_ns.value(), 53e6, 0.05e6);
+  EXPECT_NEAR(records[0].planned.other_plan->predicted_ns, 45e6, 5e6);
+  const auto written = document_with(records);
+  EXPECT_EQ(decode_result(written).cases[0].planned.other_plan->predicted_ns,
+            records[0].planned.other_plan->predicted_ns);
 }
 
 TEST(OtherPlan, IsAbsentForSureCostsUnlessTheyAreFarFromTheEmulatedLink) {
-  EXPECT_FALSE(calibrated_at(4.2, 0.1)[0].other_plan);
-  EXPECT_FALSE(calibrated_at(4.2, 0.1, RunConfig::Link{4100, 4})[0].other_plan);
+  EXPECT_FALSE(calibrated_at(4.2, 0.1)[0].planned.other_plan);
+  EXPECT_FALSE(calibrated_at(4.2, 0.1, RunConfig::Link{4100, 4})[0].planned.other_plan);
   const auto busy = calibrated_at(4.2, 0.1, RunConfig::Link{3000, 4});
-  ASSERT_TRUE(busy[0].other_plan);
-  EXPECT_EQ(busy[0].other_plan->costs, "link");
+  ASSERT_TRUE(busy[0].planned.other_plan);
+  EXPECT_EQ(busy[0].planned.other_plan->costs, "link");
 }
 
 }  // namespace

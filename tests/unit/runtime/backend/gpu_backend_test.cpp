@@ -87,15 +87,15 @@ TEST(GpuBackend, OneGpuStandsForAsManyRanksAsItsLinkHas) {
   const Result result = run(config);
   ASSERT_THAT(result.cases, SizeIs(2));
   for (const CaseRecord& record : result.cases) {
-    EXPECT_TRUE(record.verified) << record.reason;
-    EXPECT_EQ(record.ranks, 1);
-    ASSERT_TRUE(record.link.has_value());
-    EXPECT_EQ(record.link->ranks, 8);
-    EXPECT_GT(record.link->collectives, 0);
-    EXPECT_THAT(record.flags, Contains("link_emulated"));
-    EXPECT_THAT(record.communicator, HasSubstr("a ring of 8"));
-    EXPECT_TRUE(record.tax_ns.has_value());
-    const Profile& profile = result.profiles.at(record.profile);
+    EXPECT_TRUE(record.timed.verified) << record.outcome.reason;
+    EXPECT_EQ(record.job.ranks, 1);
+    ASSERT_TRUE(record.timed.link.has_value());
+    EXPECT_EQ(record.timed.link->ranks, 8);
+    EXPECT_GT(record.timed.link->collectives, 0);
+    EXPECT_THAT(record.outcome.flags.names(), Contains("link_emulated"));
+    EXPECT_THAT(record.timed.communicator, HasSubstr("a ring of 8"));
+    EXPECT_TRUE(record.recorded.compute_slowdown_ns.has_value());
+    const Profile& profile = result.profiles.at(record.set.profile);
     EXPECT_EQ(profile.ranks, 8);
     EXPECT_GE(profile.all_reduce->planning()(2048), 100e3) << "as calibrated";
   }
@@ -111,7 +111,7 @@ TEST(GpuBackend, AnAllGatherCostsWhatAsManyRanksWouldGive) {
   const Result result = run(config);
   ASSERT_THAT(result.cases, SizeIs(1));
   constexpr Bytes kGiven = 512;  // by each of 8 ranks, of all gradients
-  const Profile& profile = result.profiles.at(result.cases[0].profile);
+  const Profile& profile = result.profiles.at(result.cases[0].set.profile);
   const LinkModel link{1, 0.01};
   EXPECT_GE(profile.all_gather->planning()(kGiven), 0.9 * link.all_gather(kGiven, 8));
 }
@@ -125,11 +125,11 @@ TEST(GpuBackend, RunsOnNcclAsTheConfigSays) {
   const Result result = run(config);
   EXPECT_EQ(fake_cublas::take_gemms().at(0).type, CUDA_R_16BF);
   ASSERT_THAT(result.cases, SizeIs(2));
-  EXPECT_TRUE(result.cases[0].verified) << result.cases[0].reason;
-  EXPECT_FALSE(result.cases[0].link.has_value());
+  EXPECT_TRUE(result.cases[0].timed.verified) << result.cases[0].outcome.reason;
+  EXPECT_FALSE(result.cases[0].timed.link.has_value());
   EXPECT_TRUE(result.environment->at("nccl_choices").is_array());
   EXPECT_THAT(
-      result.cases[0].communicator,
+      result.cases[0].timed.communicator,
       AllOf(StartsWith("NCCL "), HasSubstr("at least 2 CTAs, at most 4 CTAs"), HasSubstr("no CTAs"),
             HasSubstr("1 of 1 buffers registered"), HasSubstr("padded")));
   EXPECT_EQ(gpus.leaked(), "");
@@ -142,12 +142,13 @@ TEST(GpuBackend, LaunchesGraphsAndSaysWhatTheyChange) {
   config.nccl = RunConfig::Nccl{.merge = MergeMode::kGroupCall};
   config.graphs = true;
   for (const CaseRecord& record : run(config).cases) {
-    EXPECT_TRUE(record.verified) << record.reason;
-    ASSERT_TRUE(record.launches.has_value());
-    EXPECT_FALSE(record.tax_ns.has_value()) << "spans are not those of graphs";
-    EXPECT_GT(record.launches->graph_ns, 0);
-    EXPECT_GT(record.launches->pieces_ns, 0);
-    EXPECT_GT(record.link->collectives, 0) << "those of graphs, too";
+    EXPECT_TRUE(record.timed.verified) << record.outcome.reason;
+    ASSERT_TRUE(record.recorded.graph_times.has_value());
+    EXPECT_FALSE(record.recorded.compute_slowdown_ns.has_value())
+        << "spans are not those of graphs";
+    EXPECT_GT(record.recorded.graph_times->graph_ns, 0);
+    EXPECT_GT(record.recorded.graph_times->pieces_ns, 0);
+    EXPECT_GT(record.timed.link->collectives, 0) << "those of graphs, too";
   }
   const auto calls = gpus.calls();
   const auto count = [&](const std::string& name) {

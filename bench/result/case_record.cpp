@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/result/case_record.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace mergewise {
+
+const char* name_of(CaseStatus status) {
+  switch (status) {
+    case CaseStatus::kOk:
+      return "ok";
+    case CaseStatus::kPartial:
+      return "partial";
+    case CaseStatus::kFailed:
+      return "failed";
+    case CaseStatus::kSkipped:
+      return "skipped";
+  }
+  return "unknown";
+}
+
+void SetRecord::set_ratio(const RatioTerms& terms) {
+  comm_ratio = terms.is_extrapolated ? std::nullopt : terms.ratio();
+  if (comm_ratio) collective_latency_ns = terms.latency_ns;
+}
+
+void Prediction::set_timeline(Timeline timeline) {
+  step_ns = timeline.iteration_ns;
+  parts = {.busy_ns = timeline.comm_busy_ns,
+           .exposed_ns = timeline.exposed_ns,
+           .slowdown_ns = timeline.slowdown_ns};
+  spans = std::move(timeline.spans);
+}
+
+void CaseRecord::set_plan(MergePlan plan) {
+  planned.needs = needs_of(plan);
+  planned.gathered_dtype = gathered_dtype(plan, job.grad_dtype);
+  planned.tuned = plan.tuned;
+  if (plan.search_limited) outcome.flags.add(Flag::kSearchLimit);
+  if (lacks_zero_waits(plan)) outcome.flags.add(Flag::kWithoutZeroWaits);
+  if (!plan.groups.empty()) predicted.within_optimal = !is_before_forward(plan.groups.back());
+  planned.plan = std::move(plan);
+}
+
+JobKey key_of(const JobRecord& job) {
+  JobKey key = job_key(job.model, job.batch, job.ratio_fit, job.ranks);
+  key.accelerator = job.accelerator;
+  key.cluster = job.cluster;
+  key.gbps = job.gbps;
+  key.latency_us = job.latency_us;
+  return key;
+}
+
+SetKey set_key_of(const CaseRecord& record) { return {key_of(record.job), record.set.compressor}; }
+
+std::size_t count_with(std::span<const CaseRecord> cases, CaseStatus status) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      cases, [status](const CaseRecord& record) { return record.outcome.status == status; }));
+}
+
+}  // namespace mergewise
