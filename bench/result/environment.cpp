@@ -15,6 +15,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cmath>
 #include <string>
 #include <string_view>
@@ -76,9 +77,20 @@ json settings_json() {
 
 }  // namespace
 
+bool names_a_secret(std::string_view name) {
+  constexpr std::string_view kWords[]{"_KEY_",      "_APIKEY_", "_SECRET_",     "_TOKEN_",
+                                      "_PASSWORD_", "_PASSWD_", "_CREDENTIAL_", "_CREDENTIALS_"};
+  std::string words = "_";
+  for (const unsigned char letter : name) words += static_cast<char>(std::toupper(letter));
+  words += '_';
+  return std::ranges::any_of(kWords,
+                             [&](auto word) { return words.find(word) != std::string::npos; });
+}
+
 bool is_setting(std::string_view name) {
   constexpr std::array<std::string_view, 8> kPrefixes{"NCCL_", "FI_",  "OFI_NCCL_", "GLOO_",
                                                       "CUDA_", "OMP_", "UCX_",      "OPENBLAS_"};
+  if (names_a_secret(name)) return false;
   return name == "SLURM_JOB_ID" || name == "NVIDIA_TF32_OVERRIDE" ||
          std::any_of(kPrefixes.begin(), kPrefixes.end(),
                      [&](std::string_view prefix) { return name.starts_with(prefix); });

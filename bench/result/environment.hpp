@@ -14,7 +14,10 @@ namespace mergewise {
 /// FI_*, OFI_NCCL_*, GLOO_*, CUDA_*, OMP_*, UCX_*, OPENBLAS_*, NVIDIA_TF32_OVERRIDE and
 /// SLURM_JOB_ID. Unknown values are null.
 [[nodiscard]] nlohmann::json capture_environment();
-/// Whether results record this variable.
+/// Whether the name has a word such as KEY or TOKEN between its underscores. Other programs use our
+/// prefixes too, as in FI_API_KEY. NCCL_IB_PKEY has no such word.
+[[nodiscard]] bool names_a_secret(std::string_view name);
+/// Whether results record this variable. They record no secret.
 [[nodiscard]] bool is_setting(std::string_view name);
 /// Returns only the part that describes the build, for results that do not depend on the machine.
 [[nodiscard]] nlohmann::json describe_program();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/facts.hpp"
 
+#include "bench/result/environment.hpp"
 #include "bench/result/result.hpp"
 
 #include <nlohmann/json.hpp>
@@ -71,6 +72,7 @@ void add_variable_facts(json& facts, const json& settings) {
   if (!settings.is_object()) return;
   facts["variables"] = facts["interfaces"] = json::object();
   for (const auto& [name, value] : settings.items()) {
+    if (names_a_secret(name)) continue;  // Older results have them, and differences are printed.
     const bool is_interface = name.ends_with("_IFNAME") || name.ends_with("_IFACE");
     if (!steers_nothing(name)) facts[is_interface ? "interfaces" : "variables"][name] = value;
   }

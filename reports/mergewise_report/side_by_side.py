@@ -14,6 +14,7 @@ from mergewise_report.matrix_view import Cell, changed_cell, number
 from mergewise_report.result_types import DEFAULT_NAME
 from mergewise_report.results import Case, Result
 from mergewise_report.rows import typed
+from mergewise_report.secret_variables import without_secrets
 from mergewise_report.units import plural, shorten
 from mergewise_report.verdict import Change, RankedCase
 
@@ -99,7 +100,7 @@ def _facts(result: Result) -> dict[str, str]:
         "network": listing(facts.get("nccl_network")),
         "link": _link(result),
         "slowed link": "slowed link" * any(case.row.link_slowed_by for case in cases),
-        **{key: shorten(f"{key}={value}", _LONGEST) for key, value in settings.items()},
+        **{key: shorten(f"{key}={value}", _LONGEST) for key, value in without_secrets(settings).items()},
         "processor": of_machine("processor", "processor", "model"),
         "hosts": listing([len(set(case.host_records.hosts)) for case in cases], "hosts: {}"),
         "driver": listing(facts.get("version.driver"), "driver {}"),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Defines what differs between two sides: a version, a setting, the hosts, the machine or a plan."""
 
+from mergewise_report.secret_variables import without_secrets
 from msgspec import Struct
 
 from mergewise_track.cases import Fields, lacks_strategy_of, may_be_unrecorded, printable
@@ -29,6 +30,7 @@ class Difference(Struct, frozen=True, order=True):
 
 
 def changes(old: Fields, new: Fields) -> list[Difference]:
+    old, new = without_secrets(old), without_secrets(new)
     return [
         Difference(key, old.get(key, "none"), new.get(key, "none"))
         for key in sorted(old | new)

@@ -10,6 +10,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from mergewise_report.lists import listed
+from mergewise_report.secret_variables import without_secrets
 
 from mergewise_track.cases import GPU_NUMBERS, NOT_ALWAYS_RECORDED, Fields, is_of_run, lacks_strategy_of
 from mergewise_track.differences import Difference
@@ -73,6 +74,7 @@ def software_changes(old: Sequence[Fields], new: Sequence[Fields], in_order: boo
     If the runs are `in_order` of time, a change is described by the last old value and the first new one. They
     are then the entries of a history, whose strategies may come and go.
     """
+    old, new = ([without_secrets(run) for run in side] for side in (old, new))
     found = SoftwareChanges()
     keys = {key for run in (*old, *new) for key in run}
     # The key "host" names only the host of rank 0 if "hosts" exists.

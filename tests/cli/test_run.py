@@ -344,3 +344,17 @@ def test_an_interface_that_is_not_there_is_refused_once(program, make_config, tm
     done = program.run("run", make_config(), "--ranks", ranks, "--interface", "nosuch0", "--out", tmp_path)
     assert done.returncode == 2
     assert done.stderr.count("no network interface 'nosuch0'") == 1
+
+
+def test_no_output_has_the_secret_of_another_program(program, make_config, tmp_path):
+    secrets = dict.fromkeys(("FI_API_KEY", "FI_SECRET_KEY", "CUDA_TOKEN", "OMP_password", "UCX_CREDENTIALS_1"), "hush")
+    settings = {"FI_PROVIDER": "efa", "NCCL_IB_PKEY": "7", "FI_KEYBOARD": "1"}
+    config, out = make_config(strategies=["ddp"]), tmp_path / "out"
+    done = program.run("run", config, "--out", out, "--verbose", MERGEWISE_REPORT="on", **secrets, **settings)
+    assert "hush" not in done.stdout + done.stderr + "".join(file.read_text() for file in out.iterdir())
+    result = result_of(out)
+    assert result["environment"]["settings"].items() >= settings.items()
+    result["environment"]["settings"] |= secrets  # as an older release recorded them
+    (out / "result.json").write_text(json.dumps(result))
+    resumed = program.run("run", config, "--out", out, "--resume", **secrets, **settings)
+    assert resumed.returncode == 0 and "hush" not in resumed.stderr, resumed.stderr

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from mergewise_report import results, side_by_side
 from mergewise_report.older_builds.facts import facts_of
+from mergewise_report.secret_variables import without_secrets
 from needs import BUILD
 
 # These name the run or choose its cases, so a difference shows as a case that is new or missing.
@@ -124,6 +125,21 @@ def test_a_slower_link_is_named_but_not_a_little_memory_or_what_an_older_result_
     new["facts"] |= {"machine.link_gbps": [25, 200], "machine.memory_bytes": [540_000_004_096]}
     del old["facts"]["ranks_per_host"]
     assert listed_by(command, mergewise, old, new) == ["the run's machine.link_gbps: 200 -> 200 and 25"]
+
+
+@pytest.mark.parametrize("command", ["compare", "history", "report"])
+def test_a_secret_in_an_older_result_is_not_listed(mergewise, stored, command):
+    old = copy.deepcopy(stored)
+    variables = {"FI_API_KEY": "hush", "NCCL_IB_PKEY": "0x7fff"}
+    old["environment"]["settings"] |= variables
+    old["facts"]["variables"] |= variables
+    listed = str(listed_by(command, mergewise, old, stored))
+    assert "0x7fff" in listed and "hush" not in listed
+
+
+def test_a_secret_is_dropped_from_the_variables_of_steps():
+    listed = {"some": "FI_API_KEY=a b FI_PROVIDER=efa FI_TOKEN=c", "only": "FI_API_KEY=a", "cap": "max_token=1"}
+    assert without_secrets(listed) == {"some": "FI_PROVIDER=efa", "only": "none", "cap": "max_token=1"}
 
 
 def test_a_changed_model_is_not_blamed_on_the_software(mergewise):

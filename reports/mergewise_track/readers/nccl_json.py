@@ -6,6 +6,7 @@ import re
 from typing import Any, Literal
 
 import msgspec
+from mergewise_report.secret_variables import without_secrets
 from msgspec import Struct
 
 from mergewise_track.cases import nonempty_fields
@@ -121,7 +122,9 @@ def run_of(raw: dict[str, object]) -> NcclRun:
     if config.keys() >= {"nthreads", "ngpus"}:
         run.settings["nThread x nGpus"] = f"{setup.nthreads} x {setup.ngpus}"
     # The file contains the whole environment, which may include secrets, so only NCCL's variables are kept.
-    run.environment = dict(entry.partition("=")[::2] for entry in test.env if entry.startswith(("NCCL_", "RCCL_")))
+    run.environment = without_secrets(
+        dict(entry.partition("=")[::2] for entry in test.env if entry.startswith(("NCCL_", "RCCL_")))
+    )
     # The test closes the file properly after an error too, but then without its summary.
     if test.out_of_bounds is None:
         run.death, run.error = "the test stopped before the end of its results", error
