@@ -3,6 +3,7 @@
 
 #include "bench/core/child_process.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/launcher_variables.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/fit.hpp"
 #include "bench/loaders/plan_file.hpp"
@@ -15,6 +16,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <cstdio>
 #include <cstring>
 
 namespace mergewise {
@@ -102,6 +104,36 @@ std::string last_output(const ChildResult& child) {
   return lines.empty() ? "it printed nothing" : "its last output was `" + join(lines, " | ") + "`";
 }
 
+std::vector<std::string> shell_without_launcher(const std::string& command) {
+  std::vector<std::string> words{"/usr/bin/env"};
+  for (const std::string& name : launcher_variables()) words.insert(words.end(), {"-u", name});
+  words.insert(words.end(), {"/bin/sh", "-c", command});
+  return words;
+}
+
+// Throws InputError if the output is no valid plan.
+ReadyPlan printed_plan(const std::string& name, const std::string& output, const Profile& profile) {
+  const Collective collective = TimeModel(profile).collective();
+  const Node plan = parse_text(output, "stdout", kDataLimits);
+  const GivenBuckets buckets = buckets_in(plan, profile.tensors);
+  if (!buckets.order.empty() && collective == Collective::kAllToAll)
+    return {name, {}, "a plan with an order cannot defer the two rounds of int8 or int4"};
+  if (!buckets.deferred.empty()) {
+    if (profile.compressor != "none")
+      return {name, {}, "a plan with a norm sends uncompressed gradients only"};
+    if (!profile.ranks || !profile.reduce_scatter || !profile.all_gather) {
+      return {name,
+              {},
+              "a plan with a norm needs the costs of reduce_scatter and all_gather: add them to "
+              "the profile, or let a run calibrate them for the model"};
+    }
+  }
+  ReadyPlan own{name, buckets.plan(name, collective)};
+  for (const std::string& note : notes_on_plan_keys(plan))
+    own.notes.push_back(fmt::format("strategy '{}': {}", name, note));
+  return own;
+}
+
 }  // namespace
 
 std::vector<StrategyCommand> parse_strategy_commands(const std::vector<std::string>& texts,
@@ -135,12 +167,13 @@ void drop_replaced_strategies(std::vector<ChoiceConfig>& strategies,
 }
 
 ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
-                          const std::function<bool()>& stop_requested) {
+                          const std::function<bool()>& stop_requested,
+                          const std::function<void()>& before_printing) {
   std::string input =
       with_fitted_lines(profile).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) +
       "\n";
   const ChildResult child =
-      run_program_as_child({"/bin/sh", "-c", command.command},
+      run_program_as_child(shell_without_launcher(command.command),
                            {.deadline = now() + static_cast<Stamp>(command.timeout_ns),
                             .stop_requested = stop_requested,
                             .input = std::move(input),
@@ -153,25 +186,13 @@ ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile
         true};
   };
   if (!child.succeeded()) return failure(how_it_ended(child, command.timeout_ns));
-  const Collective collective = TimeModel(profile).collective();
   try {
-    const Node plan = parse_text(child.output, "stdout", kDataLimits);
-    const GivenBuckets buckets = buckets_in(plan, profile.tensors);
-    if (!buckets.order.empty() && collective == Collective::kAllToAll)
-      return {command.name, {}, "a plan with an order cannot defer the two rounds of int8 or int4"};
-    if (!buckets.deferred.empty()) {
-      if (profile.compressor != "none")
-        return {command.name, {}, "a plan with a norm sends uncompressed gradients only"};
-      if (!profile.ranks || !profile.reduce_scatter || !profile.all_gather) {
-        return {command.name,
-                {},
-                "a plan with a norm needs the costs of reduce_scatter and all_gather: add them to "
-                "the profile, or measure it beside the strategy `dear`"};
-      }
+    ReadyPlan own = printed_plan(command.name, child.output, profile);
+    if (!child.errors.empty()) {
+      if (before_printing) before_printing();
+      const std::string lines = child.errors.ends_with('\n') ? child.errors : child.errors + "\n";
+      std::fwrite(lines.data(), 1, lines.size(), stderr);
     }
-    ReadyPlan own{command.name, buckets.plan(command.name, collective)};
-    for (const std::string& note : notes_on_plan_keys(plan))
-      own.notes.push_back(fmt::format("strategy '{}': {}", command.name, note));
     return own;
   } catch (const InputError& error) {
     return failure(

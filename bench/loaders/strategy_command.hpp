@@ -23,11 +23,13 @@ struct StrategyCommand {
 [[nodiscard]] std::vector<StrategyCommand> parse_strategy_commands(
     const std::vector<std::string>& texts, Nanoseconds timeout_ns);
 
-/// Runs the command with /bin/sh in the current directory, and then kills its process group. Its
-/// failure is returned and not thrown, and quotes its last output. `stop_requested` is called every
-/// few milliseconds.
+/// Runs the command with /bin/sh in the current directory, without a launcher's variables, and then
+/// kills its process group. Its failure is returned and not thrown, and quotes its last output.
+/// Otherwise its standard error is passed on to ours, after a call of `before_printing`.
+/// `stop_requested` is called every few milliseconds.
 [[nodiscard]] ReadyPlan plan_by_command(const StrategyCommand& command, const Profile& profile,
-                                        const std::function<bool()>& stop_requested = {});
+                                        const std::function<bool()>& stop_requested = {},
+                                        const std::function<void()>& before_printing = {});
 
 /// Removes the built-in strategies that have the name of a command. If none is left, DDP's default
 /// takes their place.

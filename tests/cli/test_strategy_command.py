@@ -47,7 +47,7 @@ def test_rank_0_starts_it_once_for_each_set_and_a_result_never_does(program, mak
     assert program.run("run", *rule, config).returncode == 0
     assert program.run("run", "out/small/result.json").returncode == 0
     seen = [json.loads(line) for line in Path("seen").read_text().splitlines()]
-    assert all(profile[name].pop("fit") for profile in seen for name in ("all_reduce", "all_gather"))
+    assert all(profile[name].pop("fit") for profile in seen for name in ("all_reduce", "all_gather", "reduce_scatter"))
     assert seen == list(result_of(Path("out/small"))["profiles"].values())
     for out in ("out/small", "out/small-repeat"):
         assert [(case["status"], case["verified"], case["plan"]["groups"]) for case in cases_of(out)] == [
@@ -74,6 +74,46 @@ def test_rank_0_starts_it_once_for_each_set_and_a_result_never_does(program, mak
 def test_a_failure_is_one_line_with_the_last_output(program, command, said):
     done = program.run("plan", *JOB, "--strategy-command", f"mine={command}")
     assert (done.returncode, done.stdout) == (3, "") and said in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("keys", [{}, {"ranks": [1, 2]}, {"link": {"a_us": 100, "gbps": 1}}], ids=str)
+def test_a_rule_that_splits_a_bucket_is_measured(program, make_config, keys):
+    sends = [
+        {"begin": 0, "end": 1, "collective": "reduce_scatter", "release": "when_ready"},
+        {"begin": 1, "end": 3, "collective": "all_reduce", "release": "when_ready"},
+        {"begin": 3, "end": 3, "collective": "all_reduce", "release": "when_ready", "norm": True},
+        {"begin": 0, "end": 1, "collective": "all_gather", "release": "before_forward"},
+    ]
+    Path("plan.json").write_text(json.dumps({"groups": [1, 3], "sends": sends}))
+    done = program.run("run", make_config(strategies=["ddp"], **keys), "--strategy-command", "mine=cat plan.json")
+    assert done.returncode == 0, done.stderr
+    assert {(case["status"], case["verified"], len(case["plan"]["sends"])) for case in cases_of()} == {("ok", True, 4)}
+
+
+def test_it_can_call_mergewise_from_a_local_rank(program, make_config):
+    inner = make_config("inner", strategies=["single"])
+    command = f"mine={program.path} run {inner} -o inner >&2 && echo 'groups: [3]'"
+    done = program.run("run", make_config(strategies=["ddp"]), "--strategy-command", command)
+    assert done.returncode == 0, done.stderr
+    assert [case["status"] for case in cases_of() + cases_of("inner", "single")] == ["ok", "ok"]
+
+
+def test_it_gets_the_variables_of_the_user_but_not_of_a_launcher(program):
+    names = "RANK WORLD_SIZE MASTER_ADDR TORCHELASTIC_RUN_ID SLURM_PROCID OMPI_COMM_WORLD_RANK PMI_RANK PMIX_RANK"
+    launchers = dict.fromkeys([*names.split(), "PALS_RANKID", "PET_NNODES", "MERGEWISE_JOB"], "1")
+    own = dict.fromkeys(["RANKING", "HOROVOD_CYCLE_TIME", "NCCL_ALGO"], "1")
+    done = program.run("plan", *JOB, "--strategy-command", "mine=env >seen; echo 'groups: [161]'", **launchers, **own)
+    assert done.returncode == 0, done.stderr
+    seen = {line.partition("=")[0] for line in Path("seen").read_text().splitlines()}
+    assert seen & (launchers | own).keys() == own.keys()
+
+
+@pytest.mark.parametrize("command", ["plan", "simulate", "run"])
+def test_its_standard_error_is_passed_on(program, make_config, command):
+    job, tensors = ([make_config(strategies=["ddp"])], 3) if command == "run" else (JOB, 161)
+    rule = f"mine=printf 'a %s' warning >&2; echo 'groups: [{tensors}]'"
+    done = program.run(command, *job, "--strategy-command", rule, "--json")
+    assert done.returncode == 0 and json.loads(done.stdout) and "a warning" in done.stderr.splitlines()
 
 
 def test_a_failure_costs_no_other_case(program, make_config):

@@ -19,6 +19,9 @@ std::vector<Collective> dense_collectives(const RunConfig& config, const LoadedW
     std::ranges::copy(strategy->collectives(model, choice.options), std::back_inserter(all));
     std::ranges::copy(strategy->optional_collectives(), std::back_inserter(all));
   }
+  // A command runs after the calibration, and its plan may split buckets.
+  if (!job.commands.empty())
+    all.insert(all.end(), {Collective::kReduceScatter, Collective::kAllGather});
   return all;
 }
 

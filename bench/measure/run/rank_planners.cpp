@@ -80,21 +80,23 @@ class SearchProgress {
   double best_gain_ = 0;
 };
 
-ReadyPlan plan_on_rank0(ControlPlane& control, const StrategyCommand& command,
-                        const Profile& profile) {
+ReadyPlan plan_on_rank0(Testbed& testbed, const StrategyCommand& command, const Profile& profile) {
+  ControlPlane& control = testbed.control;
   std::string answer;
   if (control.rank() == 0) {
     constexpr Stamp kInterval = 100'000'000;
     Stamp last = now();
     // An empty answer tells the others to go on waiting, since the command may outlast their
     // timeout.
-    const ReadyPlan own = plan_by_command(command, profile, [&] {
+    const auto keep_ranks_waiting = [&] {
       if (now() - last > kInterval) {
         control.broadcast("");
         last = now();
       }
       return stop_requested();
-    });
+    };
+    const ReadyPlan own =
+        plan_by_command(command, profile, keep_ranks_waiting, [&] { testbed.progress.end_line(); });
     for (const std::string& note : own.notes) fmt::print(stderr, "mergewise: note: {}\n", note);
     answer = control.broadcast(nlohmann::json{
         {"buckets", given_buckets(own.plan).text()},
@@ -140,7 +142,7 @@ Planners planners_on_ranks(Testbed& testbed, const CaseSet& set, const Replay& r
   };
   const auto command = [&](const StrategyCommand& given, const Profile& profile) {
     testbed.announce(fmt::format("{}: running the command of {}", set.title(), given.name));
-    ReadyPlan own = plan_on_rank0(testbed.control, given, profile);
+    ReadyPlan own = plan_on_rank0(testbed, given, profile);
     if (own.failed && testbed.control.rank() == 0) {
       testbed.progress.end_line();
       fmt::print(stderr, "mergewise: {}: {}\n", set.title_with_ranks(), own.reason);
