@@ -18,6 +18,7 @@ mergewise_library(cli
     help/usage_errors.cpp
     import_command.cpp
     run/launches.cpp
+    run/older_launches.cpp
     options/link_option.cpp
     list_command.cpp
     plan/measured_case.cpp

@@ -35,11 +35,11 @@ std::string not_started(const std::string& command, int error) {
 }  // namespace
 
 std::filesystem::path report_file(const std::filesystem::path& result) {
-  std::string stem = result.stem();
-  if (stem == "launches") return result.parent_path() / "report.html";
-  const bool ours = stem == "result" || stem.starts_with("result-");
-  stem = ours ? "report" + stem.substr(std::strlen("result")) : stem + ".report";
-  return result.parent_path() / (stem + ".html");
+  const std::string stem = result.stem();
+  const std::string kind = stem.substr(0, stem.find('-'));
+  const bool ours = kind == "result" || kind == "launches";
+  return result.parent_path() /
+         (ours ? "report" + stem.substr(kind.size()) + ".html" : stem + ".report.html");
 }
 
 void make_report(const std::filesystem::path& result,

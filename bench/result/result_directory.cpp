@@ -37,21 +37,23 @@ std::string time_suffix(fs::file_time_type time) {
   return {text, std::strftime(text, sizeof text, "-%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &parts))};
 }
 
-nlohmann::json config_in(const fs::path& file) {
-  const auto only_config = [](int depth, nlohmann::json::parse_event_t event, nlohmann::json& key) {
-    return depth != 1 || event != nlohmann::json::parse_event_t::key || key == "config";
+// A config has only the path of a model file, so the cases and profiles must be equal too.
+bool are_equal_simulations(const fs::path& older, const fs::path& newer) {
+  const auto content = [](const fs::path& file) {
+    auto document = nlohmann::json::parse(std::ifstream(file), nullptr, false);
+    nlohmann::json parts;
+    for (const char* key : {"simulated", "config", "profiles", "cases"}) {
+      if (document.contains(key)) parts[key] = std::move(document[key]);
+    }
+    return parts;
   };
-  const auto document = nlohmann::json::parse(std::ifstream(file), only_config, false);
-  return document.contains("config") ? document["config"] : nlohmann::json();
+  return content(older) == content(newer);
 }
 
-// PyTorch's profiler is often told to write a trace.json too.
-bool is_foreign_trace(const fs::path& file) {
-  const std::string ours = R"({"displayTimeUnit":"ms","traceEvents":[)";
-  std::string head(ours.size(), ' ');
-  if (!fs::is_regular_file(file)) return false;
-  std::ifstream(file).read(head.data(), std::ssize(head));
-  return head != ours;
+void remove_backups(std::vector<fs::path>& backups) {
+  std::error_code ignored;
+  for (const fs::path& file : backups) fs::remove(file, ignored);
+  backups.clear();
 }
 
 }  // namespace
@@ -98,29 +100,32 @@ std::vector<fs::path> back_up_with_timestamp(std::vector<fs::path> files) {
   const auto backup_path = [&](const fs::path& file) {
     return file.parent_path() / (file.stem().string() + suffix + file.extension().string());
   };
-  const auto taken = [&](const fs::path& file) { return fs::exists(backup_path(file)); };
+  const auto is_backed_up = [&](const fs::path& file) {
+    std::error_code missing;
+    return fs::equivalent(file, backup_path(file), missing);
+  };
+  const auto taken = [&](const fs::path& file) {
+    return fs::exists(backup_path(file)) && !is_backed_up(file);
+  };
   for (int number = 2; std::any_of(files.begin(), files.end(), taken); ++number) {
     suffix = fmt::format("{}-{}", time, number);
   }
   std::vector<fs::path> backups;
+  std::vector<fs::path> made;
   for (const fs::path& file : files) {
     backups.push_back(backup_path(file));
+    if (is_backed_up(file)) continue;
+    made.push_back(backups.back());
     // A hard link needs no space, and leaves the original in place until the new file is complete.
     std::error_code error;
     fs::create_hard_link(fs::canonical(file), backups.back(), error);
     if (error) fs::copy_file(file, backups.back(), error);
     if (!error) continue;
-    remove_backups(backups);
+    remove_backups(made);
     throw BackendError(fmt::format("cannot keep the older '{}': {}; choose another directory",
                                    file.string(), error.message()));
   }
   return backups;
-}
-
-void remove_backups(std::vector<fs::path>& backups) {
-  std::error_code ignored;
-  for (const fs::path& file : backups) fs::remove(file, ignored);
-  backups.clear();
 }
 
 ResultDirectory::ResultDirectory(fs::path directory) : directory_(std::move(directory)) {
@@ -143,14 +148,6 @@ void ResultDirectory::use_unique_names() {
   saved_ = false;
 }
 
-void ResultDirectory::back_up_older(const Result& result) {
-  same_config_ = config_in(file("result")) == *result.config &&
-                 (result.simulated || !is_foreign_trace(file("trace")));
-  std::vector<fs::path> files{file("result"), report_file(file("result"))};
-  if (!result.simulated) files.push_back(file("trace"));
-  backups_ = back_up_with_timestamp(files);
-}
-
 void ResultDirectory::save(const Result& result) {
   std::error_code ignored;
   const auto taken = [&] { return fs::is_regular_file(file("result"), ignored); };
@@ -159,11 +156,12 @@ void ResultDirectory::save(const Result& result) {
   const bool replaces = !saved_ && taken();
   if (replaces && !has_measurements(result.cases)) return;
   try {
-    if (replaces) back_up_older(result);
+    const fs::path page = report_file(file("result"));
+    const fs::path trace = result.simulated ? "" : file("trace");
+    if (replaces) backups_ = back_up_with_timestamp({file("result"), page, trace});
     write_result(file("result"), result);
     // A report or trace without a result belongs to someone else, so it is backed up.
-    if (!saved_ && !replaces)
-      back_up_with_timestamp({report_file(file("result")), result.simulated ? "" : file("trace")});
+    if (!saved_ && !replaces) back_up_with_timestamp({page, trace});
   } catch (const BackendError&) {
     if (replaces) remove_backups(backups_);
     throw;
@@ -171,7 +169,8 @@ void ResultDirectory::save(const Result& result) {
   if (replaces) fs::remove(report_file(file("result")), ignored);  // It shows the older result.
   saved_ = true;
   known_ = written_at(file("result"));
-  if (same_config_ && result.complete && all_fine(result.cases)) remove_backups(backups_);
+  if (replaces && result.simulated && are_equal_simulations(older(), file("result")))
+    remove_backups(backups_);
 }
 
 }  // namespace mergewise

@@ -23,8 +23,8 @@ class ResultDirectory {
   ResultDirectory& operator=(const ResultDirectory&) = delete;
 
   /// Writes the result, unless it has no measurements and an older result exists. The older one is
-  /// backed up with a timestamp. The backup is removed once a result of the same config is complete
-  /// and has no failures. Throws BackendError.
+  /// backed up with a timestamp. Only a simulation that equals the older one leaves no backup.
+  /// Throws BackendError.
   void save(const Result& result);
   /// Returns whether any save() wrote file("result").
   [[nodiscard]] bool saved() const { return saved_; }
@@ -37,7 +37,6 @@ class ResultDirectory {
 
  private:
   void use_unique_names();
-  void back_up_older(const Result& result);
 
   std::filesystem::path directory_;
   int lock_ = -1;
@@ -45,14 +44,12 @@ class ResultDirectory {
   std::filesystem::file_time_type known_;  // result.json's time when we last checked or wrote it
   bool saved_ = false;
   std::vector<std::filesystem::path> backups_;  // backups of the older result, report and trace
-  bool same_config_ = false;
 };
 
 /// Backs up each existing file as STEM-TIME.EXTENSION, where TIME is the modification time of the
-/// first one. Returns the backups' paths. Throws BackendError.
+/// first one. A number follows if another file has that name, and a hard link that an earlier call
+/// made is used again. Returns the backups' paths. Throws BackendError.
 std::vector<std::filesystem::path> back_up_with_timestamp(std::vector<std::filesystem::path> files);
-/// Removes these backups and clears the list.
-void remove_backups(std::vector<std::filesystem::path>& backups);
 
 /// Returns whether any case has samples, or has ended as ok or failed.
 [[nodiscard]] bool has_measurements(const std::vector<CaseRecord>& cases);

@@ -2,6 +2,7 @@
 #include "bench/cli/run/launches.hpp"
 
 #include "bench/cli/options/report_option.hpp"
+#include "bench/cli/run/older_launches.hpp"
 #include "bench/config/node.hpp"
 #include "bench/core/standard_output.hpp"
 #include "bench/core/text.hpp"
@@ -65,9 +66,10 @@ void write_pooled(const ResultDirectory& directory,
                   bool check_bandwidth) {
   const std::filesystem::path file = directory.file("launches");
   const PooledLaunches pooled = pool_launches(file.parent_path(), results, check_bandwidth);
-  write_file(file, launches_json(pooled));
-  print_pooled(pooled, output,
-               {.long_form = report_argument(file), .files = "Launches: " + file.string() + "\n"});
+  const std::filesystem::path older = replace_launches_file(file, launches_json(pooled));
+  std::string files = older.empty() ? "" : "Older:    " + older.string() + "\n";
+  files += "Launches: " + file.string() + "\n";
+  print_pooled(pooled, output, {.long_form = report_argument(file), .files = files});
   if (output.report) write_report_page(file, output.format);
 }
 

@@ -102,8 +102,7 @@ class CalibrationSession {
   std::optional<Workload> workload_;  // once its times are known
   CostModel copies_;
   CalibrationRecord record_;
-  // Backups of the previous files, which the first write makes.
-  std::optional<std::vector<std::filesystem::path>> older_;
+  bool has_kept_older_files_ = false;
 };
 
 CalibrationSession::CalibrationSession(const CalibrationRequest& request, ControlPlane& control,
@@ -348,7 +347,8 @@ bool CalibrationSession::stopped() {
 void CalibrationSession::write(bool complete) {
   record_.complete = complete;
   if (control_.rank() != 0) return;
-  if (!older_) older_ = back_up_with_timestamp({request_.out, record_file(request_.out)});
+  if (!has_kept_older_files_) back_up_with_timestamp({request_.out, record_file(request_.out)});
+  has_kept_older_files_ = true;
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
     profile.batch = workload_->batch;
@@ -368,7 +368,6 @@ void CalibrationSession::write(bool complete) {
     record_.profile = request_.out.string();
   }
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
-  if (complete && calibrated(request_, record_)) remove_backups(*older_);
   progress_.erase_line();
 }
 
