@@ -2,6 +2,7 @@
 #include "bench/plan/comm_ratio.hpp"
 
 #include "bench/cost/slowed_costs.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/plan/time_model.hpp"
 
 #include <fmt/format.h>
@@ -107,7 +108,6 @@ std::optional<SlowedLink> fit_link_rate(const RatioFit& asked, const Profile& pr
                                         Nanoseconds backward_ns, const RatioRule& rule) {
   const RatioTerms terms = ratio_terms(profile, asked.of_compressed());
   const Nanoseconds wanted = asked.requested * backward_ns;
-  if (wanted > terms.all_reduce_ns) return slow_link(asked, profile, backward_ns, rule);
   const auto [collectives, sent_bytes] = traffic_of(asked, profile, 1);
   const Nanoseconds latency = std::max(rule.min_latency_ns, terms.latency_ns);
   if (sent_bytes <= 0 || wanted <= collectives * latency) return std::nullopt;
@@ -126,11 +126,15 @@ RatioFit fit_layer_times(RatioFit fit, const RatioTerms& terms) {
 
 RatioFit fit_simulated_layers(RatioFit fit, const Profile& profile, const RatioRule& rule,
                               int ranks_per_host) {
-  const RatioTerms terms = ratio_terms(profile, fit.of_compressed());
+  const auto [terms, latency_only] = with_min_latency(fit, profile, rule, ranks_per_host);
   const Nanoseconds backward = std::max(rule.min_backward_ns, terms.shortest_backward_ns);
   if (needs_slower_link(fit, terms, rule))
     fit.slowed = slow_link(fit, profile, backward, rule, ranks_per_host);
-  if (!fit.slowed) return fit_layer_times(std::move(fit), terms);
+  if (!fit.slowed) {
+    fit = fit_layer_times(std::move(fit), terms);
+    if (fit.skipped.empty()) fit.slowed = latency_only;
+    return fit;
+  }
   fit.time_scale = backward / terms.backward_ns;
   return fit;
 }

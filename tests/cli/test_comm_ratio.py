@@ -88,7 +88,8 @@ def proposal_of(done):
 @pytest.mark.parametrize("ranks", [[1], [1, 2]])
 def test_a_run_of_only_unreachable_ratios_fails_and_names_a_command_that_works(program, with_ratio, ranks):
     config = with_ratio(1000 if 2 in ranks else 1, ranks=ranks, link=SLOW_LINK)
-    assert program.json("run", config, "--dry-run", "--json")["cases"] == 0
+    dry = program.run("run", config, "--dry-run", "--json")
+    assert (dry.returncode, json.loads(dry.stdout)["cases"]) == (2, 0) and "out of reach" in dry.stderr
     command = proposal_of(program.run("run", config, "--resume"))
     assert result_of(Path("out/small"))["trust"]["level"] == "distrusted"
     assert program.json(*command, "--json")["cases"][-1]["status"] == "ok"

@@ -2,8 +2,10 @@
 """`run --dry-run`: what it predicts, what it rejects, and the configs `cluster` and `ci`."""
 
 import json
+import subprocess
 
 import pytest
+from needs import skip_or_fail
 from processes import ROOT, result_of
 
 
@@ -50,6 +52,47 @@ def test_memory_counts_gradients_compression_gemms_and_every_nccl_setting(progra
         for batch, mode in [(8, "gemm"), (64, "gemm"), (64, "timed")]
     )
     assert large > small > timed == 4 * 11689512
+
+
+def test_it_fails_if_every_case_is_skipped(program, make_config):
+    done = program.run("run", make_config(strategies=["dear"], compressors=["topk"]), "--dry-run")
+    assert done.returncode == 2 and "would measure nothing" in done.stderr and "dear" in done.stderr
+    assert "(skipped: dear)" in done.stdout and "valid" not in done.stdout
+
+
+def test_memory_counts_the_largest_bucket_that_may_be_sent(program, make_config):
+    def memory(strategy, *flags, **keys):
+        config = make_config(tensors=[(8 << 20, 50.0)] * 8, strategies=[strategy], compressors=["topk"], **keys)
+        return dry(program, config, *flags)["memory_bytes"]
+
+    single = memory("single")
+    assert memory("wfbp") < memory("ddp") < single
+    assert memory("mergecomp", search="replay") == single, "a search begins with one bucket"
+    assert memory("optimal") == single, "the network may turn out to have a long latency"
+    assert memory("wfbp", "--strategy-command", "mine=false") == single
+
+
+# Only the program sees these files, and nothing enforces the limit.
+WITH_MEMORY_LIMIT = """mount -t tmpfs none /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory &&
+echo "$0" | tee memory.max >memory/memory.limit_in_bytes && echo 0 | tee memory.current >memory/memory.usage_in_bytes &&
+cd "$OLDPWD" && exec "$@"
+"""
+
+
+@pytest.mark.parametrize("strategy", ["wfbp", "single"])
+def test_a_run_demands_the_memory_that_its_dry_run_prints(program, make_config, strategy):
+    if subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0:
+        skip_or_fail("needs root and mount namespaces")
+    config = make_config(
+        tensors=[(1 << 20, 1.0)] * 8, strategies=[strategy], compressors=["topk"], iterations={"block": 1, "max": 1}
+    )
+    both_ranks = 2 * dry(program, config)["memory_bytes"]
+    for limit, is_refused in [(both_ranks - 2, True), (both_ranks, False)]:
+        command = ["unshare", "--mount", "sh", "-c", WITH_MEMORY_LIMIT, str(limit), program.path, "run", config]
+        done = subprocess.run(
+            command, env=program.environment(), capture_output=True, text=True, timeout=120, check=False
+        )
+        assert (done.returncode != 0, "are available" in done.stderr) == (is_refused, is_refused), done.stderr
 
 
 def test_the_longest_time_is_the_budget_of_all_launches_or_none(program, make_config):
@@ -109,7 +152,7 @@ def test_cluster_has_five_models_on_all_gpus_within_minutes(program):
     on_cpus = dry(program, "cluster", "--device", "cpu", "--compressor", "none")
     assert on_cpus["config"]["compute"]["precision"] == "fp32"
     assert (found["config"]["device"], found["config"]["ranks"], found["cases"]) == ("cuda", [16], 216)
-    assert found["longest_ns"] <= 20 * 60e9 and found["memory_bytes"] < 8 << 30
+    assert found["longest_ns"] <= 20 * 60e9 and found["memory_bytes"] < 8.25 * 2**30
     done = program.run("run", "cluster")
     assert done.returncode == 2 and "no GPU can be used" in done.stderr
 

@@ -65,6 +65,25 @@ def test_an_emulated_link_gets_a_lower_rate_unless_it_is_slow_enough(program, co
     assert slowed["link"]["gbps"] < 0.1 and slowed["workload"]["backward_ns"] == pytest.approx(40e6)
 
 
+@pytest.mark.parametrize("command", ["run", "simulate"])
+def test_every_job_with_a_ratio_gets_the_latency_and_no_other(program, make_config, command):
+    jobs = [{"file": "small.model.yaml", "comm_ratio": [0.5, 4]}, {"file": "small.model.yaml"}]
+    config = make_config(
+        tensors=TENSORS, workloads=jobs, link={"a_us": 30, "gbps": 0.1}, **SLOWED | {"min_latency": "20ms"}
+    )
+    result = program.json(command, config, "--json")
+    slow_enough, slowed, real = (case for case in result["cases"] if case["strategy"] == "single")
+    assert slow_enough["workload"]["slowed_link"]["ns_per_byte"] == 0 < slowed["workload"]["slowed_link"]["ns_per_byte"]
+    for case in (slow_enough, slowed):
+        assert case["collective_latency_ns"] == pytest.approx(20e6, rel=1e-3)
+        assert case["workload"]["comm_ratio"] == pytest.approx(case["workload"]["requested_comm_ratio"])
+    assert "slowed_link" not in real["workload"]
+    if command == "run":
+        repeated = program.json("run", "out/small", "--json")
+        assert repeated["profiles"] == result["profiles"]
+        assert repeated["cases"][0]["link"]["a_us"] == slow_enough["link"]["a_us"] > 30
+
+
 def test_later_runs_keep_the_waits_of_each_compressor(program, config):
     file = config(**COMPRESSED)
     assert program.run("run", file, "--launches", 2).returncode == 0

@@ -29,9 +29,10 @@ namespace mergewise {
 namespace {
 
 ExitCode print_dry_run(const RunArguments& arguments, const ResolvedRun& run) {
-  const std::string text = dry_run(run.settings, arguments.launches, arguments.format);
+  const auto [text, error] = dry_run(run.settings, arguments.launches, arguments.format);
   if (run.identity.rank == 0)
     fmt::print(standard_output(), "{}", arguments.format == "json" ? text : fit_to_terminal(text));
+  if (!error.empty()) throw InputError(error);
   return ExitCode::kOk;
 }
 

@@ -10,6 +10,7 @@
 #include "bench/measure/run/budget.hpp"
 #include "bench/measure/run/expected_time.hpp"
 #include "bench/measure/run/memory_need.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/json_values.hpp"
@@ -29,6 +30,7 @@ struct DrySet {
   CaseSet asked;
   std::vector<std::string> strategies{};
   std::vector<std::string> skipped{};
+  std::string first_skip_reason{};
   std::size_t cases = 0;  // the strategies times the NCCL settings
   Bytes memory = 0;
   Nanoseconds need_ns = 0;
@@ -74,8 +76,10 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
                             ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
   if (job.ratio && !set.stored()) {
     RatioFit fit = fit_simulated_layers(*job.ratio, costs.profile, rule);
-    if (settings.link_follows_batch() && !fit.slowed)
-      fit.slowed = fit_link_rate(fit, costs.profile, rule.min_backward_ns, rule);
+    if (settings.link_follows_batch() && !changes_link_rate(fit)) {
+      if (const auto rate = fit_link_rate(fit, costs.profile, rule.min_backward_ns, rule))
+        fit.slowed = rate;
+    }
     // A real network may be slower than the assumed one, and then reach the ratio.
     if (given || job.costs.all_reduce || ranks == 1) job.ratio->skipped = fit.skipped;
     job.ratio->slowed = fit.slowed;
@@ -138,15 +142,13 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   const TimeModel model(set.costs.profile);
   const std::int64_t repeats = swept_settings(config, asked.ranks);
   DrySet dry{asked};
-  Bytes bucket = 0;
   for (const PlannedStrategy& own : set.strategies) {
     dry.strategies.push_back(own.strategy);
     dry.need_ns +=
         static_cast<double>(repeats) * case_need(config, asked, own.planned.timeline.iteration_ns);
-    for (const Group& sent : own.planned.plan.groups)
-      bucket = std::max(bucket, model.bytes(sent.begin, sent.end));
   }
   for (const SkippedStrategy& left : set.left_out) dry.skipped.push_back(left.strategy.strategy);
+  if (!set.left_out.empty()) dry.first_skip_reason = set.left_out.front().reason;
   if (is_skipped(job.ratio)) {
     dry.out_of_reach = job.ratio->skipped;
     return dry;
@@ -157,10 +159,7 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   if (settings.real_compute)
     dry.need_ns += real_layers_need(config, asked, dry.passes_ns,
                                     guess_step(config, set.asked, dry.passes_ns));
-  const GradientMemory gradients =
-      gradient_memory(settings, *asked.job, asked.compressor, asked.ranks, bucket);
-  dry.memory = std::max(gradients.calibration,
-                        gradients.replay + layer_memory(settings, asked.job->workload));
+  dry.memory = set_memory(settings, asked);
   return dry;
 }
 
@@ -264,14 +263,13 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
   return fmt::format(
       "Device: {}; collective library: {}\n\n{}\n{}Cases:        {}\n"
       "Memory:       at least {} {}\nLongest time: {}\nWill fit:     {}\n"
-      "{} Nothing was started{}.\n",
+      "{}Nothing was started{}.\n",
       name_of(settings.config.device), gpu ? "NCCL" : "Gloo",
       format_table({"workload", "compressor", "strategies", "ranks", "cases", "memory"}, rows, 3),
       skipped, run.cases, human_bytes(run.memory),
       gpu ? "on each rank's GPU, plus that of CUDA and NCCL" : "for each rank",
       longest_time_text(run), fitting_text(settings, run),
-      run.cases > 0 ? "The config is valid." : "A run would measure nothing, and fail.",
-      gpu ? ", and no GPU was checked" : "");
+      run.cases > 0 ? "The config is valid. " : "", gpu ? ", and no GPU was checked" : "");
 }
 
 nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
@@ -301,14 +299,28 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
           {"simulated_compute_ns", or_null(run.compute_ns)}};
 }
 
+std::string why_nothing_is_measured(const RunConfig& config, const DryRun& run) {
+  if (run.cases > 0) return "";
+  std::string cause;
+  if (!run.sets.empty()) {
+    const DrySet& first = run.sets.front();
+    cause = fmt::format(" ({}: {})", first.asked.title_with_ranks(), first.first_skip_reason);
+  }
+  return fmt::format(
+      "{}: a run would measure nothing, since every case is skipped{}; change the config or the "
+      "flags",
+      config.name, cause);
+}
+
 }  // namespace
 
-std::string dry_run(const RunSettings& settings, int launches, const std::string& format) {
+DryRunReport dry_run(const RunSettings& settings, int launches, const std::string& format) {
   const DryRun run = work_out(settings, launches);
-  if (format != "json") return dry_run_text(settings, run);
-  return dry_run_json(settings.config, run)
-             .dump(2, ' ', false, nlohmann::json::error_handler_t::replace) +
-         "\n";
+  constexpr auto kReplace = nlohmann::json::error_handler_t::replace;
+  return {.text = format == "json"
+                      ? dry_run_json(settings.config, run).dump(2, ' ', false, kReplace) + "\n"
+                      : dry_run_text(settings, run),
+          .error = why_nothing_is_measured(settings.config, run)};
 }
 
 }  // namespace mergewise

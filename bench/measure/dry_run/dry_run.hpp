@@ -9,10 +9,15 @@
 
 namespace mergewise {
 
-/// Returns the cases, the memory of a rank, the longest time of `launches` runs, and what fits the
+struct DryRunReport {
+  std::string text;
+  std::string error;  ///< why a run would measure nothing, or ""
+};
+
+/// Reports the cases, the memory of a rank, the longest time of `launches` runs, and what fits the
 /// budget. `format` is "table" or "json". Throws the error that a run would meet when it plans a
 /// strategy.
-[[nodiscard]] std::string dry_run(const RunSettings& settings, int launches,
-                                  const std::string& format);
+[[nodiscard]] DryRunReport dry_run(const RunSettings& settings, int launches,
+                                   const std::string& format);
 
 }  // namespace mergewise

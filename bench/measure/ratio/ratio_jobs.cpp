@@ -39,17 +39,16 @@ RatioJobs::RatioJobs(const std::vector<LoadedWorkload>& workloads, RatioSite sit
 
     const RatioFit& asked = *loaded.ratio;
     Job& job = jobs_.emplace_back(Job{&loaded, {1, asked}});
-    const RatioTerms terms = terms_of(job);
     if (const auto known = kept.find(key_of(loaded, site_.ranks)); known != kept.end()) {
       const double slower = known->second.fit.slowed.value_or(SlowedLink{}).factor;
+      const RatioTerms terms = ratio_terms(site_.profile(loaded, false), asked.of_compressed());
       job = {&loaded, known->second, slower * terms.all_reduce_ns / asked.requested, -1};
     } else if (site_.has_clock && asked.by_batch) {
-      expect_batch(job, terms);
+      expect_batch(job);
     } else if (site_.has_clock) {
-      job.chosen.fit = needs_slower_link(asked, terms, site_.rule)
-                           ? fit_simulated_layers(asked, site_.profile(loaded, true), site_.rule,
-                                                  site_.ranks_per_host(loaded))
-                           : fit_layer_times(asked, terms);
+      const bool to_slow = needs_slower_link(asked, link_of(job).terms, site_.rule);
+      job.chosen.fit = fit_simulated_layers(asked, site_.profile(loaded, to_slow), site_.rule,
+                                            site_.ranks_per_host(loaded));
     }
   }
   std::vector<Job*> settled;
@@ -91,8 +90,9 @@ std::vector<FittedJob> RatioJobs::search(const LoadedWorkload& job) {
   return found;
 }
 
-RatioTerms RatioJobs::terms_of(const Job& job) const {
-  return ratio_terms(site_.profile(*job.given, false), job.chosen.fit.of_compressed());
+MinLatencyLink RatioJobs::link_of(const Job& job) const {
+  return with_min_latency(job.chosen.fit, site_.profile(*job.given, false), site_.rule,
+                          site_.ranks_per_host(*job.given));
 }
 
 bool RatioJobs::adapts_link(const Job& job, const RatioTerms& terms) const {
@@ -111,7 +111,8 @@ bool RatioJobs::fit_link(Job& job, const RatioTerms& terms) const {
   return fit.slowed.has_value();
 }
 
-void RatioJobs::expect_batch(Job& job, const RatioTerms& terms) const {
+void RatioJobs::expect_batch(Job& job) const {
+  const RatioTerms terms = link_of(job).terms;
   job.needs_search = true;
   job.backward_ns = terms.all_reduce_ns / job.chosen.fit.requested;
   if (!adapts_link(job, terms)) return;
@@ -124,7 +125,7 @@ void RatioJobs::fit_batch(Job& job, BatchSearch& search) const {
   job.needs_search = false;
   std::int64_t& batch = job.chosen.batch;
   RatioFit& fit = job.chosen.fit = job.given->ratio.value();
-  RatioTerms terms = terms_of(job);
+  auto [terms, latency_only] = link_of(job);
   if (adapts_link(job, terms)) {
     std::tie(batch, job.backward_ns) = search.reaching(site_.rule.min_backward_ns);
     if (fit_link(job, terms)) return;
@@ -149,6 +150,7 @@ void RatioJobs::fit_batch(Job& job, BatchSearch& search) const {
     }
   }
   fit = nearest;
+  if (fit.skipped.empty()) fit.slowed = latency_only;
 }
 
 void RatioJobs::skip_repeated_batches(std::vector<Job*> jobs) {
@@ -156,10 +158,11 @@ void RatioJobs::skip_repeated_batches(std::vector<Job*> jobs) {
   std::map<std::tuple<std::string, std::string, std::int64_t>, double> ratio_of_batch;
   for (Job* const job : jobs) {
     auto& [batch, fit] = job->chosen;
-    if (!fit.by_batch || fit.slowed || !fit.skipped.empty()) continue;
+    if (!fit.by_batch || changes_link_rate(fit) || !fit.skipped.empty()) continue;
     const auto [first, is_new] = ratio_of_batch.try_emplace(
         {job->given->workload.name, fit.compressor, batch}, fit.requested);
     if (is_new) continue;
+    fit.slowed.reset();
     fit.skipped =
         fmt::format("comm_ratio {} leads to batch {}, which is measured for comm_ratio {}",
                     fit.requested, batch, first->second);

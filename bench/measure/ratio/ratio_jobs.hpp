@@ -4,6 +4,7 @@
 
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/measure/ratio/batch_search.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/result/result.hpp"
 
 #include <functional>
@@ -30,7 +31,7 @@ using KeptFits = std::map<JobKey, KeptFit>;
 struct RatioSite {
   int ranks = 1;
   /// Returns a job's profile with its first compressor. With `to_slow`, it has the costs to which a
-  /// slowed link adds its waits.
+  /// link with another rate adds its waits.
   std::function<Profile(const LoadedWorkload&, bool to_slow)> profile;
   /// Without a clock, simulated layers keep their times, and GEMMs get batch 1.
   bool has_clock = true;
@@ -56,8 +57,8 @@ class RatioJobs {
   /// address stays valid, but search() changes the job.
   [[nodiscard]] const LoadedWorkload& job_of(const LoadedWorkload& given) const;
   [[nodiscard]] bool needs_search(const LoadedWorkload& job) const;
-  /// Finds the batches of all jobs of this job's model, and returns them. Of the
-  /// ratios that lead to one batch on an unslowed link, all but the nearest are skipped.
+  /// Finds the batches of all jobs of this job's model, and returns them. Of the ratios that lead
+  /// to one batch at the link's own rate, all but the nearest are skipped.
   std::vector<FittedJob> search(const LoadedWorkload& job);
 
  private:
@@ -70,10 +71,10 @@ class RatioJobs {
     LoadedWorkload fitted{};
   };
 
-  [[nodiscard]] RatioTerms terms_of(const Job& job) const;
+  [[nodiscard]] MinLatencyLink link_of(const Job& job) const;
   [[nodiscard]] bool adapts_link(const Job& job, const RatioTerms& terms) const;
   bool fit_link(Job& job, const RatioTerms& terms) const;
-  void expect_batch(Job& job, const RatioTerms& terms) const;
+  void expect_batch(Job& job) const;
   void fit_batch(Job& job, BatchSearch& search) const;
   static void skip_repeated_batches(std::vector<Job*> jobs);
   static void make_workload(Job& job);

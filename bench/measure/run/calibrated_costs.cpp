@@ -6,6 +6,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/resized_workload.hpp"
 #include "bench/loaders/workload_profile.hpp"
+#include "bench/measure/run/memory_need.hpp"
 #include "bench/measure/run/needed_collectives.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/runtime/backend/machines.hpp"
@@ -111,10 +112,17 @@ void CalibratedCosts::calibrate_group() {
 BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
   ControlPlane& control = testbed_.control;
   const BatchResizer resizer(job);
+  std::vector<GradientMemory> of_sets;
+  for (const ChoiceConfig& compressor : compressors_of(settings_.config, job)) {
+    of_sets.push_back(
+        gradient_memory(settings_, set_of(settings_.config, job, testbed_.ranks(), compressor)));
+  }
   std::int64_t largest = largest_batch([&](std::int64_t batch) {
     try {
       // The margin is for what libraries allocate later.
-      testbed_.check_memory(job, resizer.at(batch + batch / 8).workload.layers, testbed_.ranks());
+      const std::vector<LayerWork> layers = resizer.at(batch + batch / 8).workload.layers;
+      for (const GradientMemory& gradients : of_sets)
+        testbed_.check_memory(gradients, layers, testbed_.ranks());
       return true;
     } catch (const std::runtime_error&) {
       return false;
@@ -163,7 +171,7 @@ SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
 }
 
 SetCosts CalibratedCosts::known(const CaseSet& set) {
-  SetCosts costs = before_waits(set, set.waits().has_value());
+  SetCosts costs = before_waits(set, set.job->ratio && changes_link_rate(*set.job->ratio));
   add_waits(costs.profile, set, testbed_.ranks_per_sender(set));
   return costs;
 }

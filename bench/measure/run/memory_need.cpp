@@ -2,9 +2,15 @@
 #include "bench/measure/run/memory_need.hpp"
 
 #include "bench/core/alignment.hpp"
+#include "bench/core/error.hpp"
+#include "bench/cost/slowed_costs.hpp"
 #include "bench/loaders/device_rules.hpp"
+#include "bench/loaders/resized_workload.hpp"
+#include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
+#include "bench/measure/run/set_costs.hpp"
 #include "bench/strategies/dtype_option.hpp"
+#include "bench/strategies/registry.hpp"
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/convolution_plan.hpp"
 
@@ -73,8 +79,55 @@ Bytes weights_memory(const RunConfig& config, const LoadedWorkload& loaded, Byte
   return bytes;
 }
 
-GradientMemory one_setting_memory(const RunSettings& settings, const LoadedWorkload& loaded,
-                                  const WireFormat& wire, int ranks, Bytes bucket) {
+// Costs that are still to be measured or fitted to a ratio may make a strategy merge everything. A
+// latency that no backward pass can hide has that effect, and leaves the rules with a cap alone.
+Profile profile_with_largest_buckets(const RunSettings& settings, const CaseSet& set) {
+  const LoadedWorkload& job = *set.job;
+  const int ranks = std::max(settings.costed_ranks(set.ranks), 2);
+  const RunConfig::Link any_link{.a_us = 50, .gbps = 10};
+  Profile profile = costs_of(settings, set, job.workload, nominal_costs(any_link, ranks)).profile;
+  const bool is_final = job.costs.all_reduce && !job.ratio && !settings.real_compute;
+  if (!is_final) {
+    profile.ranks = ranks;
+    slow_down(profile, {.latency_ns = 2 * job.workload.backward_ns()});
+  }
+  return as_replayed(std::move(profile));
+}
+
+Bytes largest_bucket(const RunSettings& settings, const CaseSet& set) {
+  const Bytes total = set.job->total_bytes();
+  // The cost of overlap is calibrated with the job's real layers, and first with a single bucket.
+  const bool calibrates_overlap =
+      settings.real_compute && !set.job->costs.all_reduce && settings.costed_ranks(set.ranks) > 1;
+  // A command may print any plan.
+  if (calibrates_overlap || !set.commands.empty()) return total;
+  const TimeModel model(profile_with_largest_buckets(settings, set));
+  Bytes largest = 0;
+  const auto count = [&](const MergePlan& plan) {
+    for (const Group& sent : plan.groups)
+      largest = std::max(largest, model.bytes(sent.begin, sent.end));
+  };
+  for (const ReadyPlan& stored : set.stored_plans) count(stored.plan);
+  for (const ChoiceConfig& choice : set.strategies) {
+    const auto strategy = make_strategy(choice.id);
+    // A timed search compares its candidates with a single bucket.
+    const bool times_candidates =
+        strategy->searches() && settings.config.search == SearchMode::kReplay;
+    if (times_candidates || largest == total) return total;
+    if (!strategy->replay_obstacle(choice.options, &model).empty()) continue;
+    try {
+      count(strategy->plan(model, choice.options));
+    } catch (const UnsupportedError&) {
+      continue;  // plan_cases() leaves the strategy out, or reports this.
+    }
+  }
+  return largest;
+}
+
+GradientMemory one_setting_memory(const RunSettings& settings, const CaseSet& set) {
+  const LoadedWorkload& loaded = *set.job;
+  const int ranks = set.ranks;
+  const WireFormat wire(set.spec, size_of(settings.config.grad_dtype));
   const Bytes total = loaded.total_bytes();
   // Under NCCL, every tensor may be a bucket that is padded to equal shards.
   const Bytes padding = settings.on_gpus() && ranks > 1 ? std::ssize(loaded.workload.tensors) *
@@ -84,6 +137,7 @@ GradientMemory one_setting_memory(const RunSettings& settings, const LoadedWorkl
     return {total, total + padding + weights_memory(settings.config, loaded, padding)};
   GradientSizes sizes{.dense = static_cast<double>(total)};
   sizes.floats = 4 * sizes.dense / static_cast<double>(wire.element_bytes());
+  Bytes bucket = largest_bucket(settings, set);
   for (const WorkloadTensor& tensor : loaded.workload.tensors) {
     sizes.message += static_cast<double>(
         wire.wire_bytes(tensor.bytes, 1, tensor.shape.size() == 1 ? tensor.bytes : 0));
@@ -99,32 +153,42 @@ GradientMemory one_setting_memory(const RunSettings& settings, const LoadedWorkl
                                      (wire.spec().topology != "flat" && gpu && ranks > 8));
 }
 
+Bytes layer_memory(const RunSettings& settings, const std::vector<LayerWork>& layers) {
+  const RunConfig& config = settings.config;
+  if (!settings.real_compute) return 0;
+  if (!settings.on_gpus()) return make_gemm_plan(layers).memory();
+  const bool wide =
+      config.compute.precision == Precision::kFp32 || config.compute.precision == Precision::kTf32;
+  return kCublasWorkspace + make_gpu_plan(layers,
+                                          config.compute.convolutions == ConvolutionMode::kCudnn,
+                                          wide ? DType::kFloat32 : DType::kBfloat16)
+                                .memory();
+}
+
 }  // namespace
 
-GradientMemory gradient_memory(const RunSettings& settings, const LoadedWorkload& loaded,
-                               const ChoiceConfig& compressor, int ranks, Bytes bucket) {
-  const WireFormat wire(compressor_spec(compressor.id, compressor.options),
-                        size_of(settings.config.grad_dtype));
-  GradientMemory memory = one_setting_memory(settings, loaded, wire, ranks, bucket);
+GradientMemory gradient_memory(const RunSettings& settings, const CaseSet& set) {
+  const LoadedWorkload& loaded = *set.job;
+  GradientMemory memory = one_setting_memory(settings, set);
   if (loaded.costs.all_reduce) memory.calibration = 0;
   const Bytes fusion = settings.copies_buckets ? loaded.total_bytes() : 0;
   memory.replay += fusion;
   // The copies are calibrated between two more buffers, before a sweep has its own.
-  memory.replay = std::max(swept_settings(settings.config, ranks) * memory.replay,
+  memory.replay = std::max(swept_settings(settings.config, set.ranks) * memory.replay,
                            memory.replay + (loaded.has_copy_costs() ? 0 : 2 * fusion));
   return memory;
 }
 
-Bytes layer_memory(const RunSettings& settings, const Workload& workload) {
-  const RunConfig& config = settings.config;
-  if (!settings.real_compute) return 0;
-  if (!settings.on_gpus()) return make_gemm_plan(workload.layers).memory();
-  const bool wide =
-      config.compute.precision == Precision::kFp32 || config.compute.precision == Precision::kTf32;
-  return kCublasWorkspace + make_gpu_plan(workload.layers,
-                                          config.compute.convolutions == ConvolutionMode::kCudnn,
-                                          wide ? DType::kFloat32 : DType::kBfloat16)
-                                .memory();
+std::vector<LayerWork> least_layers(const RunSettings& settings, const LoadedWorkload& job) {
+  if (!settings.real_compute) return {};
+  const bool chooses_batch = job.ratio && job.stored.empty();
+  return chooses_batch ? BatchResizer(job).at(1).workload.layers : job.workload.layers;
+}
+
+Bytes set_memory(const RunSettings& settings, const CaseSet& set) {
+  const GradientMemory gradients = gradient_memory(settings, set);
+  return std::max(gradients.calibration,
+                  gradients.replay + layer_memory(settings, least_layers(settings, *set.job)));
 }
 
 }  // namespace mergewise

@@ -2,7 +2,9 @@
 // Estimates the memory that a rank allocates on its device, for the dry run and for a run's check.
 #pragma once
 
-#include "bench/measure/run/run_settings.hpp"
+#include "bench/measure/run/case_set.hpp"
+
+#include <vector>
 
 namespace mergewise {
 
@@ -12,13 +14,15 @@ struct GradientMemory {
   Bytes replay = 0;  ///< for all settings of a sweep, and without the layers' buffers
 };
 
-/// `bucket` is the size of the largest bucket in bytes, or 0 if the plans are unknown.
-[[nodiscard]] GradientMemory gradient_memory(const RunSettings& settings,
-                                             const LoadedWorkload& loaded,
-                                             const ChoiceConfig& compressor, int ranks,
-                                             Bytes bucket = 0);
+/// It counts the largest bucket that any plan, search or calibration of the set may send.
+[[nodiscard]] GradientMemory gradient_memory(const RunSettings& settings, const CaseSet& set);
 
-/// Returns the bytes of the buffers for real GEMMs, and 0 for simulated compute.
-[[nodiscard]] Bytes layer_memory(const RunSettings& settings, const Workload& workload);
+/// Returns the real layers that must fit, and none for simulated compute. A ratio chooses among the
+/// batches that fit, so its job needs only those of batch 1.
+[[nodiscard]] std::vector<LayerWork> least_layers(const RunSettings& settings,
+                                                  const LoadedWorkload& job);
+
+/// Returns the bytes that a rank needs for the set's gradients and least_layers().
+[[nodiscard]] Bytes set_memory(const RunSettings& settings, const CaseSet& set);
 
 }  // namespace mergewise

@@ -5,10 +5,8 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/device_rules.hpp"
-#include "bench/loaders/resized_workload.hpp"
 #include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
-#include "bench/measure/run/memory_need.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/result/cpu_info.hpp"
 #include "bench/result/environment.hpp"
@@ -50,33 +48,26 @@ Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions netwo
 }
 
 void Testbed::check_memory() {
+  const std::vector<CaseSet> sets = list_sets(settings);
   for (const int ranks : settings.config.ranks) {
     control.choose(ranks);
-    for (const LoadedWorkload& job : settings.workloads) {
+    for (const CaseSet& set : sets) {
+      if (set.ranks != ranks) continue;
       try {
-        if (!settings.real_compute) {
-          check_memory(job, {}, ranks);
-        } else if (job.ratio && job.stored.empty()) {
-          check_memory(job, BatchResizer(job).at(1).workload.layers, ranks);
-        } else {
-          check_memory(job, job.workload.layers, ranks);
-        }
+        check_memory(gradient_memory(settings, set), least_layers(settings, *set.job), ranks);
       } catch (const BackendError& error) {
-        throw BackendError(fmt::format("workload '{}': {}", job.workload.name, error.what()));
+        throw BackendError(fmt::format("workload '{}': {}", set.job->workload.name, error.what()));
       }
     }
   }
   control.barrier();
 }
 
-void Testbed::check_memory(const LoadedWorkload& job, const std::vector<LayerWork>& layers,
+void Testbed::check_memory(const GradientMemory& gradients, const std::vector<LayerWork>& layers,
                            int ranks) {
-  for (const ChoiceConfig& compressor : compressors_of(settings.config, job)) {
-    if (control.rank() >= ranks || !job.measures(ranks, compressor)) continue;
-    const GradientMemory memory = gradient_memory(settings, job, compressor, ranks);
-    backend.check_memory(layers, memory.replay, control.chosen_on_this_machine());
-    backend.check_memory({}, memory.calibration, control.chosen_on_this_machine());
-  }
+  if (control.rank() >= ranks) return;
+  backend.check_memory(layers, gradients.replay, control.chosen_on_this_machine());
+  backend.check_memory({}, gradients.calibration, control.chosen_on_this_machine());
 }
 
 void Testbed::connect(int ranks, Nanoseconds time_ns) {

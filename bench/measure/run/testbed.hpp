@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/measure/calibration/rank_group.hpp"
+#include "bench/measure/run/memory_need.hpp"
 #include "bench/measure/run/records.hpp"
 #include "bench/measure/terminal/progress.hpp"
 
@@ -30,8 +31,9 @@ class Testbed {
   /// Throws BackendError unless every set fits into memory. No rank allocates before all have
   /// checked.
   void check_memory();
-  /// Checks the sets of one job with these layers, and does not communicate.
-  void check_memory(const LoadedWorkload& job, const std::vector<LayerWork>& layers, int ranks);
+  /// Checks one set of this many ranks, and does not communicate.
+  void check_memory(const GradientMemory& gradients, const std::vector<LayerWork>& layers,
+                    int ranks);
 
   /// Chooses and connects this many ranks, for all later calls. Surveying their links takes a
   /// part of `time_ns`.

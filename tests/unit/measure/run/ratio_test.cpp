@@ -153,6 +153,21 @@ TEST_F(RatioJobsTest, ALinkThatFollowsTheBatchGetsTheRateOfTheRatio) {
   }
 }
 
+TEST_F(RatioJobsTest, ALinkThatIsSlowEnoughStillGetsTheLatency) {
+  add("resnet18", {1, 0.98, 8});
+  all_reduce_ = {3e4, 1};  // 47 ms, and 60 ms with the latency
+  site_.rule = {.min_backward_ns = 15e6, .min_latency_ns = 13.3e6};
+  const auto jobs = searched();
+  EXPECT_EQ(jobs[0].workload.batch, 6) << "the ratio counts the wait";
+  EXPECT_FALSE(changes_link_rate(jobs[0].ratio.value()));
+  EXPECT_THAT(jobs[1].ratio.value().skipped, ::testing::EndsWith("measured for comm_ratio 1"));
+  EXPECT_TRUE(changes_link_rate(jobs[2].ratio.value()));
+  for (const std::size_t job : {0U, 2U}) {
+    const LinkWaits waits = jobs[job].ratio.value().slowed.value().waits;
+    EXPECT_NEAR(slowed(all_reduce_, Collective::kAllReduce, 2, waits)(1), 13.3e6, 10);
+  }
+}
+
 TEST(SlowedCosts, AddTheWaitsToEveryFormAtEverySize) {
   const std::vector<CostModel> forms{LinearCost{10, 1}, BestOfCost{{{10, 3}, {500, 1}}},
                                      MeasuredCost{{{64, 90}}},
