@@ -135,9 +135,15 @@ struct Chooser {
     options = without_losers(options, [&](auto index, auto other) {
       return all[index].step_ns > (1 + kMinLossyGain) * all[other].step_ns && beats(other, index);
     });
-    return std::ranges::min(options, {}, [&](std::size_t i) {
+    const std::size_t safest = std::ranges::min(options, {}, [&](std::size_t i) {
       return std::tuple(all[i].loss(), i != lossless, all[i].step_ns);
     });
+    // A riskier setting that saves a little more does not take its place: less certainty about the
+    // gain would then give more loss.
+    const bool gain_may_be_an_error =
+        training.has_unsure_compute && std::ranges::count(lossy, safest) > 0 &&
+        all[safest].step_ns > (1 - kMinLossyGain) * all[lossless].step_ns;
+    return gain_may_be_an_error ? lossless : safest;
   }
 };
 

@@ -101,8 +101,9 @@ struct Choice {
 
 /// The best setting of a compressor is the simplest one that no other with it beats. A tie
 /// between measured changes of the buckets goes to `robust`. Of lossless, 16 bits and int8, the
-/// safest is advised that is within kMinLossyGain of the fastest. Only what the framework can set
-/// counts. `baseline` is what the user has, if its time is known.
+/// safest is advised that is within kMinLossyGain of the fastest. With unsure compute, it gives way
+/// to the best lossless one unless it saves that fraction of its step. Only what the framework can
+/// set counts. `baseline` is what the user has, if its time is known.
 [[nodiscard]] Choice choose(std::span<const Candidate> candidates,
                             std::optional<std::size_t> baseline, const Training& training,
                             const Evidence& evidence = {});

@@ -55,6 +55,8 @@ struct Training {
   bool has_unused_parameters = false;  ///< DDP fails on its model without find_unused_parameters.
   /// Megatron, DeepSpeed or Horovod makes its buckets, so every setting has that rule.
   bool keeps_rule = false;
+  /// A simulation has no measured time of its compute, so a small gain may be its own error.
+  bool has_unsure_compute = false;
 
   [[nodiscard]] Framework framework() const {
     return named_framework.value_or(Framework::kPytorch);

@@ -206,6 +206,14 @@ def test_the_finding_leads_and_the_table_the_code_and_the_assumptions_follow(pro
     assert many.startswith("A change pays in 4 of 4") and not re.search(r"(?m) [\d.]+ %$", many.split("\n\n")[1])
 
 
+def test_a_small_lossy_gain_is_advised_only_with_the_measured_compute(program):
+    job = "--model bert_base --batch 64 --gpu v100 --nodes 2 --gpus-per-node 4 --network-gbps 25"
+    text, advice = ask(program, job)
+    assert advice["outcome"] == "keep" and "bf16 hook" in text and "16-bit gradients save less" in advice["action"]
+    _, advice = ask(program, job + " --compute-ms 540")
+    assert advice["outcome"] == "compress" and advice["headline"].startswith("The bf16 hook")
+
+
 def test_a_large_language_model_is_not_compared_in_32_bits(program):
     job = "--model llama_3_70b --sequence-length 1024 --gpu h100 --nodes 8 --gpus-per-node 8 --network-gbps 1600"
     assert "--arithmetic" not in " ".join(ask(program, job)[1]["notes"])

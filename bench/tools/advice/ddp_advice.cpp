@@ -125,8 +125,16 @@ class DdpAdviceWriter {
     const auto saves_little = [&](std::size_t i) {
       return saving(all_[i].step_ns, kept.step_ns) < kMinLossyGain;
     };
-    if (!choice_.lossy.empty() && std::ranges::all_of(choice_.lossy, saves_little))
+    const auto is_gaining_int8 = [&](std::size_t i) {
+      return all_[i].loss() == Loss::kInt8 && !saves_little(i) &&
+             hazard_of(all_[i].setting, training_) == Hazard::kNone;
+    };
+    if (!choice_.lossy.empty() && std::ranges::all_of(choice_.lossy, saves_little)) {
       reason += fmt::format(". Compression{} saves less than 10 %", compared_compressors());
+    } else if (training_.has_unsure_compute &&
+               std::ranges::any_of(choice_.lossy, is_gaining_int8)) {
+      reason += ". 16-bit gradients save less than 10 %, and int8 not much more";
+    }
     const char* what = kept.lossy() ? "the default buckets" : "the default";
     advice_.action = fmt::format(
         "Keep {}: {}.", is_default(kept.setting, training_) ? what : "your setting", reason);

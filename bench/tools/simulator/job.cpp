@@ -147,6 +147,7 @@ Training training_of(const Simulation& simulation, const Scenario& scenario) {
     options.push_back(Ddp().recorded(stated));
     names_find_unused = names_find_unused || stated.contains(kFindUnused);
   }
+  training.has_unsure_compute = !simulation.fit.measured.compute_ms;
   const FrameworkRules& rules = training.rules();
   training.current =
       current_setting(options, rules, simulation.uses_flags || simulation.stated.is_measured);

@@ -58,6 +58,15 @@ TEST(Choice, TheSafestKindWithinATenthOfTheFastestWinsWhateverTheBaseline) {
   }
 }
 
+TEST(Choice, WithUnsureComputeALossySettingMustItselfSaveATenth) {
+  const Training unsure{.has_unsure_compute = true};
+  const std::vector small_gain{dense(100), lossy("bf16", 93), lossy("int8", 89)};
+  EXPECT_EQ(advised(small_gain), 1U);
+  EXPECT_EQ(advised(small_gain, unsure), 0U);
+  EXPECT_EQ(advised({dense(100), lossy("bf16", 93), lossy("int8", 80)}, unsure), 2U);
+  EXPECT_EQ(advised({dense(100), lossy("bf16", 89), lossy("int8", 85)}, unsure), 1U);
+}
+
 TEST(Choice, Fp16NeedsALossScaleAndBf16AtMost64Ranks) {
   const std::vector all{dense(200), lossy("fp16", 100), lossy("bf16", 101), lossy("int8", 99)};
   EXPECT_EQ(advised(all, {.ranks = 65, .has_loss_scale = true}), 1U);
