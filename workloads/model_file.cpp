@@ -20,9 +20,9 @@ constexpr std::array<Unit, 3> kUnits{{{"_ns", 1}, {"_us", 1e3}, {"_ms", 1e6}}};
 }  // namespace
 
 std::vector<std::string> with_shape_keys(std::vector<std::string> keys) {
-  keys.insert(keys.end(),
-              {"fixed_batch", "library", "checkpointing", "sequence_length", "logits", "fp32_loss",
-               "assumptions", "blocks", "frozen_tensors", "traits", "architecture"});
+  keys.insert(keys.end(), {"fixed_batch", "batch_given", "library", "checkpointing",
+                           "sequence_length", "logits", "fp32_loss", "assumptions", "blocks",
+                           "frozen_tensors", "traits", "architecture"});
   return keys;
 }
 

@@ -65,8 +65,8 @@ Bytes parse_bytes(const std::string& text) {
 }
 
 // Returns nullopt if no model was given, in which case no layers are measured.
-std::optional<Workload> load_chosen_model(const ModelOptions& model) {
-  const auto config = workload_of(model);
+std::optional<Workload> load_chosen_model(const ModelOptions& model, DeviceKind device) {
+  const auto config = workload_on(device, model);
   if (!config) return std::nullopt;
   const std::string accelerator = model.accelerator.empty() ? "v100" : model.accelerator;
   return load_workload(*config, accelerator, model.grad_dtype).workload;
@@ -91,7 +91,7 @@ std::vector<ChoiceConfig> compressors_of(const std::vector<std::string>& texts, 
 
 CalibrationRequest request_of(const CalibrateArguments& arguments) {
   CalibrationRequest request;
-  request.workload = load_chosen_model(arguments.model);
+  request.workload = load_chosen_model(arguments.model, device_kind(arguments.device));
   // With --accelerator the layer times are modeled. Without it they are measured with real GEMMs.
   request.measure_layers =
       request.workload && arguments.model.accelerator.empty() && !request.workload->layers.empty();
@@ -157,6 +157,7 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   check_device(device);
   CalibrationRequest request = request_of(arguments);
   const RankIdentity identity = identity_of(arguments.rank);
+  check_slurm_job(arguments.rank, identity, request.link.has_value());
   const bool should_log = identity.rank == 0 && !local_launch();
   if (should_log) print_notes(accelerator_notes(arguments.model.accelerator));
   const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.timeout_ns, device);
@@ -227,8 +228,10 @@ void add_calibrate_command(CLI::App& app, Action& action) {
       ->capture_default_str();
   add_measuring_options(*command, *arguments);
   add_format_option(*command, arguments->format);
-  add_rank_options(*command, arguments->rank,
-                   fmt::format("Start this many local ranks (default: {})", kDefaultRanks));
+  add_rank_options(
+      *command, arguments->rank,
+      fmt::format("Start this many local ranks (default: one for each GPU, or {} on CPUs)",
+                  kDefaultRanks));
   command->callback(
       [&action, arguments] { action = [arguments] { return calibrate(*arguments); }; });
 }

@@ -26,6 +26,7 @@ ExitCode check_here(CheckArguments arguments) {
   arguments.request.budget_ns = parse_duration(arguments.budget);
   check_device(device_kind(arguments.request.device));
   const RankIdentity identity = identity_of(arguments.rank);
+  check_slurm_job(arguments.rank, identity, false);
   const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.timeout_ns,
                                             device_kind(arguments.request.device));
   note_unused_gpus(device_kind(arguments.request.device), identity);

@@ -10,6 +10,7 @@
 #include "bench/core/text.hpp"
 #include "bench/describe/describe.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/default_batch.hpp"
 #include "bench/loaders/resolve_model.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/measure/layers/measure_layers.hpp"
@@ -41,15 +42,20 @@ bool is_file(const std::string& model) {
 
 UserModel load(const DescribeArguments& arguments) {
   if (is_file(arguments.model)) return load_user_model(arguments.model);
-  const WorkloadConfig named{
-      arguments.model, arguments.batch, arguments.image_size, arguments.sequence_length, {}, {}, "",
-      arguments.lora};
+  const WorkloadConfig named =
+      with_default_batch({.model = arguments.model,
+                          .batch = arguments.batch,
+                          .image_size = arguments.image_size,
+                          .sequence_length = arguments.sequence_length,
+                          .profile = {},
+                          .file = {},
+                          .lora = arguments.lora},
+                         arguments.measure ? LayerDevice::kCpu : LayerDevice::kGpu);
   Model model = load_model(named);
   print_notes(accelerator_notes(arguments.accelerator));
-  const std::int64_t usual = model.recorded ? model.recorded->batch : 1;
   Workload workload = make_workload(
-      model, arguments.batch > 0 ? arguments.batch : usual,
-      load_accelerator(arguments.accelerator, accelerators_directory()), arguments.arithmetic);
+      model, named.batch, load_accelerator(arguments.accelerator, accelerators_directory()),
+      arguments.arithmetic);
   return {std::move(model), std::move(workload)};
 }
 

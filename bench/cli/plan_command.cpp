@@ -20,6 +20,7 @@
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/unit_notes.hpp"
+#include "bench/result/memory_flags.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/result/result.hpp"
 #include "bench/result/result_reader.hpp"
@@ -28,6 +29,7 @@
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
 #include "bench/strategies/registry.hpp"
+#include "bench/tools/advice/simulated/advised_simulation.hpp"
 #include "bench/tools/advice/simulated/measured_advice.hpp"
 #include "bench/tools/plan_export/ddp_reducer.hpp"
 #include "bench/tools/plan_export/export_ddp.hpp"
@@ -160,6 +162,9 @@ Profile simulated_profile(const PlanArguments& arguments, const Options& options
   const Result result = simulate(simulation, 1);
   const CaseRecord& record = result.cases.front();
   if (record.outcome.status != CaseStatus::kOk) throw UnsupportedError(record.outcome.reason);
+  // Only the advice knows whether any setting has room for that batch, and it throws if none has.
+  if (simulation.workloads.front().has_default_batch && exceeds_memory(record))
+    static_cast<void>(simulate_and_advise(simulation, 1));
   const Job job = resolve_job(simulation, {simulation.workloads.data(), nullptr,
                                            simulation.networks.data(), record.job.ranks, nullptr});
   const std::string& finding = simulation.fit.finding;

@@ -59,13 +59,14 @@ struct RecommendArguments {
 };
 
 RunRequest recommend_request(const RecommendArguments& arguments, Nanoseconds timeout_ns) {
-  if (!workload_of(arguments.model)) {
+  const DeviceKind device = device_kind(arguments.device);
+  const std::optional<WorkloadConfig> workload = workload_on(device, arguments.model);
+  if (!workload) {
     throw InputError(
         "recommend needs a model: name it with --model (see `mergewise list models`), or give its "
         "file with --file");
   }
-  RunRequest request = measuring_request(arguments.model, {workload_of(arguments.model).value()},
-                                         device_kind(arguments.device), arguments.link);
+  RunRequest request = measuring_request(arguments.model, {*workload}, device, arguments.link);
   request.name = kRecommendationName;
   for (const std::string& id : strategy_ids()) {
     // No call gives DDP the plan of `priority`, and `defer_updates` takes no compressor.
@@ -188,6 +189,7 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   const NetworkOptions network =
       network_of(arguments.rank, RunConfig{}.deadline_ns, device_kind(arguments.device));
   const RankIdentity identity = identity_of(arguments.rank);
+  check_slurm_job(arguments.rank, identity, !arguments.link.empty());
   const bool should_log = identity.rank == 0 && !local_launch();
   if (should_log) print_notes(accelerator_notes(arguments.model.accelerator));
   if (arguments.compressors.size() > 1 || names_all(arguments.compressors)) {
@@ -250,8 +252,10 @@ void add_recommend_command(CLI::App& app, Action& action) {
   add_report_option(*command, arguments->report);
   add_format_option(*command, arguments->format);
   add_verbose_flag(*command, arguments->verbose);
-  add_rank_options(*command, arguments->rank,
-                   fmt::format("Start this many local ranks (default: {})", kDefaultRanks));
+  add_rank_options(
+      *command, arguments->rank,
+      fmt::format("Start this many local ranks (default: one for each GPU, or {} on CPUs)",
+                  kDefaultRanks));
   command->footer(
       "Prints the measured plans and the code for the advised one. Every verdict exits with 0.");
   command->callback(

@@ -37,11 +37,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
                              const ConfigVocabulary& vocabulary) {
   if (node.is_scalar()) {
     WorkloadConfig named;
-    named.batch = 1;
     named.model = read_model(node, directory, vocabulary.models);
-    const bool has_file = std::ranges::count(vocabulary.models, named.model) == 0;
-    if (const auto shapes = has_file ? shapes_file(named.model) : std::nullopt)
-      named.batch = shapes->batch;
     return named;
   }
   node.allow_keys({"model", "batch", "image_size", "sequence_length", "arithmetic", "lora",
@@ -59,7 +55,6 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
   const auto shapes = is_built_in ? std::nullopt : shapes_file(path);
   if (model || shapes) {
     workload.model = path;
-    if (shapes) workload.batch = shapes->batch;
     if (node.find("comm_ratio")) {
       use_batch_of_ratio(workload);
     } else if (!shapes) {

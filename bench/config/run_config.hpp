@@ -70,7 +70,7 @@ inline constexpr std::int64_t kMaxLoraRank = 4096;
 /// are relative to its directory, and are stored here as absolute paths.
 struct WorkloadConfig {
   std::string model;            ///< A built-in id, a Hugging Face config or a name on the hub.
-  std::int64_t batch = 0;       ///< The batch size. It is at least 1 with `model`, and otherwise 0.
+  std::int64_t batch = 0;       ///< The batch size of `model`. With 0, a command takes its default.
   std::int64_t image_size = 0;  ///< The side of an image in pixels. 0 selects the model's default.
   std::int64_t sequence_length = 0;  ///< In tokens. 0 selects the model's default.
   std::filesystem::path profile;     ///< A file with layer times and cost models.

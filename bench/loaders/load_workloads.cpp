@@ -67,6 +67,17 @@ void check_gemm_shapes(const RunConfig& config, const Workload& workload) {
   }
 }
 
+// A ratio scales the times, so only their proportions count then.
+void check_times_suit_device(const RunConfig& config, const LoadedWorkload& loaded) {
+  const bool replays_cpu_times = loaded.workload.measured_on_cpu && !loaded.ratio &&
+                                 config.compute.mode == ComputeMode::kTimed;
+  if (!replays_cpu_times || !is_gpu(config.device)) return;
+  throw InputError(fmt::format(
+      "{}: the layer times of workload '{}' were measured on a CPU, so they hide more "
+      "communication than a GPU's: export it on a GPU or with --shapes, or add --comm-ratio",
+      config.source.string(), loaded.workload.name));
+}
+
 // The `arithmetic` becomes part of the name of a workload, so real GEMMs must not measure it in
 // another precision.
 void check_arithmetic(const RunRequest& request, const WorkloadConfig& workload) {
@@ -284,12 +295,6 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
     notes.push_back(fmt::format("{} of {} parameters are trained", trained, trainable + frozen));
   }
   notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
-  if (loaded.workload.measured_on_cpu && !loaded.ratio && is_gpu(config.device) &&
-      config.compute.mode == ComputeMode::kTimed) {
-    notes.emplace_back(
-        "its layer times were measured on a CPU, so they hide more communication than a GPU's: "
-        "export it on a GPU, or with --shapes");
-  }
   const auto has_given_cost = [&](const ChoiceConfig& choice) {
     return loaded.profile.compressors.contains(choice.id);
   };
@@ -332,6 +337,7 @@ void check_workload(const RunConfig& config, const LoadedWorkload& workload) {
   check_iteration(config, workload);
   check_compressors(config, workload);
   check_gemm_shapes(config, workload.workload);
+  check_times_suit_device(config, workload);
   if (!workload.ratio) check_budget(config, workload.workload);
   if (workload.ratio && workload.ratio->by_batch) static_cast<void>(BatchResizer(workload));
   check_kept_kernels(config, workload.workload);

@@ -55,17 +55,14 @@ WorkloadConfig workload_of(const std::string& model, const ModelFlags& flags) {
   const std::vector<std::string> ids = model_ids();
   const bool is_built_in = model.empty() || std::ranges::count(ids, as_id(model)) > 0;
   const auto path = is_built_in ? "" : std::filesystem::absolute(model).lexically_normal();
-  std::int64_t usual_batch = 1;
-  if (const auto shapes = is_built_in ? std::nullopt : shapes_file(path)) {
+  if (!is_built_in && shapes_file(path)) {
     workload.model = path.string();
-    usual_batch = shapes->batch;
   } else if (const auto config = is_built_in ? std::nullopt : hugging_face_config(path)) {
     workload.model = config->lexically_normal().string();
   } else if (!is_hub_name(model)) {
     if (names_a_file(model)) return model_file_workload(model, flags);
     workload.model = one_of(model, "model", ids);
   }
-  if (flags.batch == 0) workload.batch = usual_batch;
   return workload;
 }
 

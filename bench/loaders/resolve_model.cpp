@@ -63,18 +63,16 @@ ResolvedModel resolve_config(const std::filesystem::path& config, const Workload
   const bool has_adapter =
       config.filename() == "config.json" && std::filesystem::exists(adapter, unreadable);
   const std::string obstacle = why_not_built_in(config);
-  ResolvedModel built_in = without_export(config, workload);
-  if (obstacle.empty() && !has_adapter && workload.lora == 0) return built_in;
+  if (obstacle.empty() && !has_adapter && workload.lora == 0)
+    return without_export(config, workload);
   try {
     return by_export(std::filesystem::absolute(config), workload);
   } catch (const MissingPackage& error) {
     if (!obstacle.empty()) throw MissingPackage(obstacle + ", and " + error.what());
     if (workload.lora > 0) throw;
-    built_in.warning = "The adapter_config.json is ignored, so this is full training and not LoRA.";
-    model_note_handler()(
-        fmt::format("{} is ignored, so this is full training and not LoRA, because {}",
-                    adapter.string(), error.what()));
-    return built_in;
+    throw MissingPackage(fmt::format(
+        "{} describes an adapter, and {}; for full training, name a copy of config.json without it",
+        adapter.string(), error.what()));
   }
 }
 
@@ -95,7 +93,7 @@ ResolvedModel resolve_anew(const WorkloadConfig& workload) {
 }  // namespace
 
 ResolvedModel resolve_model(const WorkloadConfig& workload) {
-  // A command loads a model several times, and must get the same one and warn only once.
+  // A command loads a model several times, and must get the same one.
   static std::mutex mutex;
   static std::map<std::string, ResolvedModel> resolved;
   const std::scoped_lock lock(mutex);

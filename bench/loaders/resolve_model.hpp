@@ -14,7 +14,6 @@ namespace mergewise {
 struct ResolvedModel {
   std::string id;  ///< a built-in id, a config of a built-in family, or a file of shapes
   ModelArguments arguments;
-  std::string warning;  ///< what the model lacks of the user's job, or ""
 };
 
 /// `workload.model` must be set. Asks the exporter for a config from the hub, and for the shapes of
@@ -24,8 +23,7 @@ struct ResolvedModel {
 /// Resolves and builds the model.
 [[nodiscard]] Model load_model(const WorkloadConfig& workload);
 
-/// Sets the receiver of warnings, and of the note before a long wait. Call it before any thread
-/// starts.
+/// Sets the receiver of the note before a long wait. Call it before any thread starts.
 void set_model_note_handler(std::function<void(const std::string&)> handler);
 
 }  // namespace mergewise

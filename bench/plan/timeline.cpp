@@ -173,9 +173,8 @@ const char* name_of(Activity activity) {
 
 Nanoseconds update_time(const TimeModel& model, const MergePlan& plan) {
   if (plan.sharding) return model.optimizer() / plan.sharding->shard_ranks;
-  return plan.sharded || plan.sharded_update
-             ? model.optimizer() / model.require_ranks("a sharded plan")
-             : model.optimizer();
+  return plan.sharded_update ? model.optimizer() / model.require_ranks("a sharded plan")
+                             : model.optimizer();
 }
 
 Timeline predict(const TimeModel& model, const MergePlan& plan) {

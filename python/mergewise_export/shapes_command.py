@@ -84,7 +84,7 @@ def record(
                 build,
                 inputs.make,
                 name=model_name(options, source),
-                batch=options.batch or 1,
+                batch=options.batch,
                 device=device,
                 loss=training.find("--loss", options.loss) if options.loss else job.loss,
                 library=job.library,

@@ -194,7 +194,7 @@ def test_a_row_for_every_compressor_leaves_the_timeline_on_the_first_screen(brow
 
 
 @pytest.mark.parametrize(("words", "parts", "most"), [
-    ("simulate --model bert_base --cluster ethernet_10g --ranks 8", ADVICE_AND_TIMELINE, 3500),
+    ("simulate --model bert_base --batch 1 --cluster ethernet_10g --ranks 8", ADVICE_AND_TIMELINE, 3500),
     pytest.param("run demo", HEADLINE_AND_RANKING, 3500, marks=pytest.mark.nightly),
     pytest.param("simulate suite", ADVICE_AND_TIMELINE, 6000, marks=pytest.mark.nightly),
     pytest.param("simulate break_even", (".overall", ".map"), 6000, marks=pytest.mark.nightly)])

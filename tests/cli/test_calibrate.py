@@ -145,7 +145,7 @@ def test_copies_are_in_the_profile_where_merging_copies(program, tmp_path, model
 
 def test_real_work_gives_the_layer_times(program, tmp_path):
     model = tmp_path / "tiny.yaml"
-    description = program.run("describe", "resnet18", "--image-size", "32", "--format", "yaml")
+    description = program.run("describe", "resnet18", "--batch", "1", "--image-size", "32", "--format", "yaml")
     assert description.returncode == 0, description.stderr
     model.write_text(description.stdout)
     profile = tmp_path / "profile.json"

@@ -167,7 +167,7 @@ def test_a_ratio_job_without_a_batch_has_32_unless_its_shapes_are_fixed(program,
 
     def batches(*arguments):
         done = program.run(*arguments, "--json", *["--dry-run"] * (arguments[0] == "run"))
-        assert done.returncode == 0 and "has batch 1" not in done.stderr, done.stderr
+        assert done.returncode == 0, done.stderr
         found = json.loads(done.stdout)
         return {job["batch"] for job in (found["groups"] if arguments[0] == "run" else workloads(found))}
 

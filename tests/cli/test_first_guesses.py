@@ -144,7 +144,7 @@ def test_a_key_gets_the_hint_of_its_meaning(program: Any, make_config: Any, keys
     [
         ({"iterations": 3}, {"iterations": {"max": 3, "block": 3}}, []),
         ({"iterations": 20}, {"iterations": {"max": 20}}, []),
-        ({"workloads": ["ResNet-18"]}, {"workloads": [{"model": "resnet18", "batch": 1}]}, []),
+        ({"workloads": ["ResNet-18"]}, {"workloads": [{"model": "resnet18", "batch": 64}]}, []),
         ({"workloads": ["resnet18"]}, {"workloads": [{"model": "resnet18", "comm_ratio": 1}]}, ["--comm-ratio", 1]),
         ({"device": "cuda"}, {"device": "cuda", "collective": "nccl"}, []),
     ],

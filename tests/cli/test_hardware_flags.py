@@ -56,7 +56,7 @@ def test_the_printed_assumptions_are_flags_that_change_nothing(program, command)
     flags = ["--model=bert_base", "--nodes=2", "--gpus-per-node=4", "--network-gbps=25", "--strategy=ddp"]
     done = program.run(command, *flags, COLUMNS="400")
     assumed = (done.stdout + done.stderr).split("Assumed: ")[1].splitlines()[0].split("`")[1::2]
-    assert {"--batch 1", "--gpu v100", "--arithmetic fp32", "--network-latency-us 30.3"} < set(assumed)
+    assert {"--batch 64", "--gpu v100", "--arithmetic fp32", "--network-latency-us 30.3"} < set(assumed)
     given = program.json("simulate", *flags, *" ".join(assumed).split(), "--json")
     assert given["advice"]["settings"][0]["assumptions"] == (
         "All 110 million parameters are trained. The present setting is DDP's default."

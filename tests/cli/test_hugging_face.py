@@ -111,12 +111,12 @@ def test_what_cannot_be_built_is_rejected_by_name(program, tmp_path, changes, wo
     assert done.returncode == 2 and all(word in done.stderr for word in [*words, "config.json:"]), done.stderr
 
 
-def test_without_peft_an_adapter_is_ignored_with_a_warning_but_the_flag_is_not(program, tmp_path):
+def test_without_peft_an_adapter_is_refused_like_the_flag(program, tmp_path):
     (write_config(tmp_path, CONFIGS["GPT-2"]) / "adapter_config.json").write_text('{"peft_type": "LORA"}')
     flags = ["simulate", "--model", tmp_path, "--gpu", "a100", "--ranks", 2, "-o", tmp_path / "out"]
     done = program.run(*flags)
-    assert done.returncode == 0 and done.stderr.count("full training and not LoRA") == 1 and "peft" in done.stderr
-    assert "not LoRA" in (tmp_path / "out/result.json").read_text()
+    assert done.returncode == 2 and "pip install torch transformers peft" in done.stderr
+    assert "a copy of config.json" in done.stderr and not (tmp_path / "out").exists()
     done = program.run(*flags, "--lora", 8)
     assert done.returncode == 2 and "pip install torch transformers peft" in done.stderr
 

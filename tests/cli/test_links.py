@@ -10,7 +10,7 @@ import pytest
 VGG = "--model vgg16 --batch 32 --gpu v100 "
 NODES = VGG + "--nodes 4 --gpus-per-node 8 "
 GEFORCE = "--model gpt2 --batch 8 --gpu rtx4090 --gpus-per-node 4 "
-LLAMA = "--model llama_3_8b --sequence-length 2048 --gpu h100 --gpus-per-node 8 "
+LLAMA = "--model llama_3_8b --batch 1 --sequence-length 2048 --gpu h100 --gpus-per-node 8 "
 
 
 @pytest.fixture

@@ -45,16 +45,13 @@ def test_alone_it_gets_two_ranks_and_its_link(program: Any, make_config: Any, tm
             "omgs was made for compressed gradients, and this run has none: add --compressor",
         ),
         ("--batch 8 --strategy omgs,ddp --compressor none --compressor topk", ""),
-        ("--device cuda --ranks 2", "the batch size is 1 by default"),
-        ("--device cuda --ranks 2 --batch 1", ""),
-        ("--device cuda --ranks 2 --comm-ratio 1", ""),
         ("--ranks 2", ""),
     ],
 )
 def test_an_unusual_case_gets_a_note(program: Any, typed: str, note: str) -> None:
     done = program.run("run", "--model", "resnet18", *typed.split(), "--dry-run")
     assert done.returncode == 0 and note in done.stderr
-    assert note or not ("made for compressed" in done.stderr or "by default" in done.stderr)
+    assert note or "made for compressed" not in done.stderr
 
 
 def test_a_finished_run_erases_its_progress_line(program: Any, make_config: Any, tmp_path: Path) -> None:

@@ -13,7 +13,8 @@ pytestmark = pytest.mark.gated
 TINY = Path(__file__).resolve().parents[2] / "configs/models/tiny.yaml"
 BERT = "--model bert_base --batch 32 --gpu a100"
 TWO_NODES = f"{BERT} --nodes 2 --gpus-per-node 4"
-LLAMA = "--model llama_3_2_1b --sequence-length 1024 --gpu l40s --ranks 4"
+ANY_LLAMA = "--model llama_3_2_1b --sequence-length 1024 --gpu l40s --ranks 4"
+LLAMA = f"{ANY_LLAMA} --batch 1"
 
 
 @pytest.fixture
@@ -181,9 +182,9 @@ def test_an_unusual_sharded_job_gets_an_answer(ask, flags):
 
 
 def test_a_job_that_runs_in_less_memory_is_asked_about(ask):
-    advice = first(ask(f"{LLAMA} --batch 64 --step-ms 9000"))
+    advice = first(ask(f"{ANY_LLAMA} --batch 64 --step-ms 9000"))
     assert advice["outcome"] == "undecided" and "--checkpointing" in advice["notes"][0]
-    asked = " ".join(first(ask(f"{LLAMA} --batch 512 --step-ms 90000 --checkpointing --loss chunked"))["notes"])
+    asked = " ".join(first(ask(f"{ANY_LLAMA} --batch 512 --step-ms 90000 --checkpointing --loss chunked"))["notes"])
     assert "--attention" in asked and not re.search("--checkpointing|--loss|--sequence-length", asked)
 
 

@@ -9,7 +9,7 @@ import pytest
 from processes import result_of
 
 JOB = "--model resnet50 --batch 64 --gpu v100 --nodes 4 --network-gbps 10"
-LLAMA = "--model llama_3_8b --sequence-length 1024 --gpu h100 --nodes 4 --gpus-per-node 8 --network-gbps 400"
+LLAMA = "--model llama_3_8b --batch 1 --sequence-length 1024 --gpu h100 --nodes 4 --gpus-per-node 8 --network-gbps 400"
 
 
 @pytest.fixture(autouse=True)

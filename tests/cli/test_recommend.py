@@ -127,7 +127,7 @@ def test_no_plan_is_measured_less_long_but_for_the_budget(program, tmp_path, mod
 @pytest.mark.extended  # Its GEMMs need the CPU to fit the budget.
 def test_real_work_is_done_where_shapes_are_known(program, tmp_path):
     model = tmp_path / "tiny.yaml"
-    description = program.run("describe", "resnet18", "--image-size", "32", "--format", "yaml")
+    description = program.run("describe", "resnet18", "--batch", "1", "--image-size", "32", "--format", "yaml")
     assert description.returncode == 0, description.stderr
     model.write_text(description.stdout)
     budget = "60s" if program.sanitized else "12s"

@@ -116,6 +116,19 @@ def test_times_from_a_cpu_get_a_warning(program, source, warns):
         assert done.returncode == 0 and ("on a CPU" in " ".join((done.stdout + done.stderr).split())) == warns
 
 
+def test_gpus_do_not_replay_times_from_a_cpu_unless_a_ratio_scales_them(program):
+    tensors = [{"name": "w", "bytes": 4096, "backward_ms": 1}]
+    model = {"schema": "mergewise/model/1", "name": "t", "forward_ms": 1, "tensors": tensors}
+    Path("cpu.yaml").write_text(json.dumps(model | {"measured_on_cpu": True}))
+    Path("gpu.yaml").write_text(json.dumps(model))
+    run = ("run", "--ranks", 2, "--dry-run", "--model")
+    done = program.run(*run, "cpu.yaml", "--device", "cuda")
+    assert done.returncode == 2 and "measured on a CPU" in done.stderr and "--shapes" in done.stderr
+    for allowed in "cpu.yaml", "cpu.yaml --device cuda --comm-ratio 1", "gpu.yaml --device cuda":
+        done = program.run(*run, *allowed.split())
+        assert done.returncode == 0 and "on a CPU" not in done.stderr, done.stderr
+
+
 @pytest.mark.slow
 def test_cpu_ranks_replay_its_gemms(program, make_config):
     config = make_config(workloads=[{"file": str(FILE), "batch": 8}], compute={"mode": "gemm"}, strategies=["ddp"])

@@ -130,7 +130,8 @@ def test_memory_is_that_of_pytorchs_tracker_and_describe_agrees(program, simulat
         strategies=["fsdp", {"fsdp": {"reshard_after_forward": False}}, {"fsdp": {"checkpointing": True}}],
     )["cases"]
     assert [case["memory"]["needed_bytes"] / GIB for case in cases] == pytest.approx([29.8, 42.4, 20.3], rel=0.1)
-    described = program.json("describe", "llama_3_8b", "--sequence-length", 2048, "--gpu", "h100", "--json")["memory"]
+    job = ("llama_3_8b", "--batch", 1, "--sequence-length", 2048, "--gpu", "h100")
+    described = program.json("describe", *job, "--json")["memory"]
     assert described == {key: cases[0]["memory"][key] for key in ("activations_bytes", "logits_bytes")}
 
 
@@ -356,11 +357,8 @@ def test_checkpointing_skips_the_last_gemm_and_counts_in_the_limit(simulate):
 
 def test_the_fewest_gpus_are_whole_nodes_only_if_the_user_named_their_size(simulate):
     def advice(*flags):
-        return advice_of(
-            simulate(
-                "--model", "llama_3_8b", "--sequence-length", 512, "--gpu", "a100_40gb", "--strategy", "fsdp", *flags
-            )
-        )
+        model = ("--model", "llama_3_8b", "--batch", 1, "--sequence-length", 512)
+        return advice_of(simulate(*model, "--gpu", "a100_40gb", "--strategy", "fsdp", *flags))
 
     assert "with 4 GPUs" in advice("--ranks", 3)["action"] and advice("--ranks", 4)["outcome"] == "shard"
     assert "with 6 GPUs" in advice("--gpus-per-node", 3)["action"]

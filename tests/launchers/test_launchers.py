@@ -60,9 +60,9 @@ def test_packed_fills_one_node_and_is_flagged(sandbox: Sandbox, folder: Path) ->
 
 def test_a_batch_job_without_srun_is_told_the_line(sandbox: Sandbox, folder: Path) -> None:
     done = sandbox.run("sbatch -N2 -n2 -o log --wrap 'mergewise run bench.yaml'", folder)
-    assert done.returncode == 0, done.stderr
+    assert done.returncode == 2, done.stderr
     assert (folder / "log").read_text().count("write: srun mergewise run bench.yaml\n") == 1
-    assert [(set(case["hosts"]), "one_host" in case["flags"]) for case in cases_in(folder)] == [({"n1"}, True)] * 2
+    assert not list(folder.rglob("result.json"))
 
 
 def test_a_rank_that_mpirun_inherited_is_refused(sandbox: Sandbox, folder: Path) -> None:

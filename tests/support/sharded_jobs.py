@@ -28,6 +28,7 @@ def advice_for(directory, model, share, *flags):
         "simulate",
         "--model",
         model,
+        *([] if "--batch" in flags else ["--batch", 1]),
         "--sequence-length",
         64,
         "--nodes",

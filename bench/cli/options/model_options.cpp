@@ -5,13 +5,14 @@
 #include "bench/cli/options/link_option.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/config_readers.hpp"
-#include "bench/config/file_kind.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/add_if_new.hpp"
+#include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/default_batch.hpp"
 #include "workloads/model.hpp"
 #include "workloads/workload.hpp"
 
@@ -127,16 +128,17 @@ void add_model_flags(CLI::App& command, ModelFlags& flags, const std::string& gp
                      std::vector<std::int64_t>* batches) {
   const OptionTopic topic(command, kModelTopic);
   const auto add_size = [&](const char* flag, std::int64_t& value, std::int64_t largest,
-                            const char* help) {
+                            const std::string& help) {
     command.add_option(flag, value, help)->check(CLI::Range(std::int64_t{1}, largest));
   };
+  const std::string usual_batch =
+      "(default: 64, or 4096 tokens of a causal language model; 1 for real layers on CPUs";
   if (batches == nullptr) {
-    add_size("--batch", flags.batch, 1 << 20, "Batch size per rank (default: 1, or the file's)");
+    add_size("--batch", flags.batch, 1 << 20, "Batch size per rank " + usual_batch + ")");
   } else {
     command
-        .add_option(
-            "--batch", *batches,
-            "Batch size per rank, or a list of them (default: 1, the file's, or 32 with a ratio)")
+        .add_option("--batch", *batches,
+                    "Batch size per rank, or a list of them " + usual_batch + "; 32 with a ratio)")
         ->delimiter(',')
         ->allow_extra_args(false)
         ->check(CLI::Range(1, 1 << 20));
@@ -201,6 +203,13 @@ std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments) {
   if (workload.file.empty() || flags.accelerator.empty()) return workload;
   throw InputError("the model file " + arguments.model +
                    " has its own layer times: leave out --gpu");
+}
+
+std::optional<WorkloadConfig> workload_on(DeviceKind device, const ModelOptions& arguments) {
+  const std::optional<WorkloadConfig> workload = workload_of(arguments);
+  if (!workload) return std::nullopt;
+  const bool has_real_layers = arguments.accelerator.empty();
+  return with_default_batch(*workload, layer_device_of(has_real_layers, device));
 }
 
 std::vector<WorkloadConfig> workloads_of(const ModelOptions& arguments, const ModelLists& lists) {
@@ -279,8 +288,6 @@ std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
   for (std::size_t i = 0; i < models.size(); ++i) {
     const WorkloadConfig& model = models[i];
     const bool is_further_batch = i > 0 && has_same_model(models[i - 1], model);
-    const bool lacks_batch = !has_batch && !lists_model(listed, model) && !model.model.empty() &&
-                             !shapes_file(model.model);
     for (const WorkloadConfig& job : jobs_of_model(model, listed, has_batch)) {
       if (job.comm_ratio && is_further_batch) {
         notes = {
@@ -288,8 +295,6 @@ std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
         continue;
       }
       jobs.push_back(job);
-      if (lacks_batch && !job.comm_ratio)
-        notes = {"the job without a ratio has batch 1: choose yours with --batch"};
     }
   }
   return notes;

@@ -63,6 +63,10 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* l
 /// InputError for flags that need a model, or that a model file contradicts.
 [[nodiscard]] std::optional<WorkloadConfig> workload_of(const ModelOptions& arguments);
 
+/// Like workload_of(), but a model without --batch gets the default batch for `device`.
+[[nodiscard]] std::optional<WorkloadConfig> workload_on(DeviceKind device,
+                                                        const ModelOptions& arguments);
+
 /// Returns a workload for each model and batch, and throws like workload_of().
 [[nodiscard]] std::vector<WorkloadConfig> workloads_of(const ModelOptions& arguments,
                                                        const ModelLists& lists);

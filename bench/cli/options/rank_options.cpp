@@ -102,11 +102,18 @@ RankIdentity identity_of(const RankArguments& arguments) {
         "leave --ranks out under a launcher",
         *arguments.ranks, identity.rank, identity.size, name_of(identity.source)));
   }
-  if (is_alone(identity) && environment_variable("SLURM_JOB_ID")) {
-    if (const auto note = note_without_srun(own_command_line(), environment_variable))
-      print_notes({*note});
-  }
   return identity;
+}
+
+void check_slurm_job(const RankArguments& arguments, const RankIdentity& identity,
+                     bool asks_for_local_ranks) {
+  if (!is_alone(identity) || !environment_variable("SLURM_JOB_ID")) return;
+  const auto note = note_without_srun(own_command_line(), environment_variable);
+  if (!note) return;
+  const bool is_on_purpose = asks_for_local_ranks || arguments.ranks || !arguments.swept.empty();
+  if (!is_on_purpose && is_batch_script_of_several_nodes(environment_variable))
+    throw InputError(*note);
+  print_notes({*note});
 }
 
 bool is_alone(const RankIdentity& identity) { return identity.source == RankSource::kAlone; }

@@ -32,9 +32,14 @@ struct RankArguments {
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,
                       int max_ranks = kMaxLocalRanks, bool takes_list = false);
 
-/// Determines this process's rank, and prints a note in a Slurm job without srun. Throws InputError
-/// for an incomplete identity, and for --ranks under a launcher.
+/// Determines this process's rank. Throws InputError for an incomplete identity, and for --ranks
+/// under a launcher.
 [[nodiscard]] RankIdentity identity_of(const RankArguments& arguments);
+/// Prints the srun line if this process is alone in a larger Slurm job. In the batch script of
+/// several nodes, it throws that line as an InputError, unless --ranks or anything else asks for
+/// local ranks.
+void check_slurm_job(const RankArguments& arguments, const RankIdentity& identity,
+                     bool asks_for_local_ranks);
 /// Returns whether neither flags nor a launcher gave this process a rank. It must then start local
 /// ranks itself.
 [[nodiscard]] bool is_alone(const RankIdentity& identity);

@@ -89,6 +89,13 @@ std::string output_directory(const RunArguments& arguments, const RunSource& sou
   return out;
 }
 
+// A link that only stands in for a missing network or a second GPU suits a cluster too.
+bool asks_for_local_ranks(const RunArguments& arguments, const RunConfig& config) {
+  const bool needs_one_host =
+      config.link && !config.link->only_on_one_host && !config.link->only_on_one_gpu;
+  return arguments.dry_run || arguments.launches > 1 || needs_one_host;
+}
+
 bool looks_like_a_file(const std::filesystem::path& out) {
   const std::filesystem::path ending = out.extension();
   return ending == ".json" || ending == ".csv" || ending == ".md" || ending == ".html";
@@ -195,7 +202,8 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
   note(resolved.notes);
   note(one_rank_notes(request, config));
   if (logs && !source.stored) print_workload_notes(config, workloads);
-  if (!source.stored) note(unusual_case_notes(arguments, config, workloads));
+  if (!source.stored) note(unusual_case_notes(config, workloads));
+  check_slurm_job(arguments.rank, identity, asks_for_local_ranks(arguments, config));
   if (arguments.launches > 1 && !is_alone(identity) && !local_launch()) {
     throw InputError(
         "--launches starts the ranks anew each time: leave it out under a launcher, and pool the "

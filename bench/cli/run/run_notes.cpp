@@ -34,18 +34,6 @@ std::string missing_compressor_note(const RunConfig& config,
       for_compression.size() > 1 ? "were" : "was");
 }
 
-std::string default_batch_note(const RunArguments& arguments, const RunConfig& config) {
-  const auto has_one_example = [](const WorkloadConfig& job) {
-    return job.batch == 1 && !job.comm_ratio;
-  };
-  const bool lacks_batch = !arguments.lists.models.empty() && arguments.lists.batches.empty();
-  if (!is_gpu(config.device) || !lacks_batch ||
-      std::ranges::none_of(config.workloads, has_one_example))
-    return "";
-  return "the batch size is 1 by default, at which a GPU mostly waits for its host: give yours "
-         "with --batch";
-}
-
 }  // namespace
 
 std::vector<std::string> one_rank_notes(const RunRequest& request, const RunConfig& config) {
@@ -55,10 +43,9 @@ std::vector<std::string> one_rank_notes(const RunRequest& request, const RunConf
   return takes_all ? std::vector{one_rank_text(config.device)} : std::vector<std::string>();
 }
 
-std::vector<std::string> unusual_case_notes(const RunArguments& arguments, const RunConfig& config,
+std::vector<std::string> unusual_case_notes(const RunConfig& config,
                                             const std::vector<LoadedWorkload>& workloads) {
-  std::vector<std::string> notes{missing_compressor_note(config, workloads),
-                                 default_batch_note(arguments, config)};
+  std::vector<std::string> notes{missing_compressor_note(config, workloads)};
   std::erase(notes, "");
   return notes;
 }

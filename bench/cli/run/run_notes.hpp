@@ -15,9 +15,8 @@ namespace mergewise {
 [[nodiscard]] std::vector<std::string> one_rank_notes(const RunRequest& request,
                                                       const RunConfig& config);
 
-/// Returns notes on a strategy that lacks its compressor, and on a batch that is too small.
+/// Returns a note on a strategy that lacks its compressor.
 [[nodiscard]] std::vector<std::string> unusual_case_notes(
-    const RunArguments& arguments, const RunConfig& config,
-    const std::vector<LoadedWorkload>& workloads);
+    const RunConfig& config, const std::vector<LoadedWorkload>& workloads);
 
 }  // namespace mergewise

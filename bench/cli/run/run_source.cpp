@@ -13,6 +13,7 @@
 #include "bench/config/resolve_config.hpp"
 #include "bench/core/device_kind.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/default_batch.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
@@ -175,6 +176,9 @@ RunSource source_of(const RunArguments& arguments) {
   if (arguments.model.grad_dtype) request.grad_dtype = arguments.model.grad_dtype;
   if (!arguments.nvtx.empty()) request.nvtx = mode_from<RangeLevel>(arguments.nvtx, "NVTX level");
   check_case_count(request);
+  const bool has_real_layers = compute_mode_of(request) == ComputeMode::kGemm;
+  request.workloads =
+      with_default_batches(request.workloads, layer_device_of(has_real_layers, device_of(request)));
   if (request.nvtx) check_ranges_built_in(*request.nvtx);
   return source;
 }

@@ -39,6 +39,15 @@ std::string node_address(const std::string& node) {
   return text.substr(begin, text.find_first_of(" \n", begin) - begin);
 }
 
+bool is_batch_script_of_several_nodes(const VariableLookup& environment) {
+  // A script may set ENVIRONMENT for its own purposes. The shell of salloc has no task's number,
+  // unless it is an interactive step.
+  const bool is_batch_script = environment("ENVIRONMENT") == "BATCH" ||
+                               (environment("SLURM_PROCID") && !environment("SLURM_STEP_ID"));
+  return is_batch_script && !inside_srun(environment) &&
+         environment("SLURM_JOB_NUM_NODES").value_or("1") != "1";
+}
+
 std::optional<std::string> note_without_srun(const std::vector<std::string>& words,
                                              const VariableLookup& environment) {
   const std::string nodes = environment("SLURM_JOB_NUM_NODES").value_or("1");

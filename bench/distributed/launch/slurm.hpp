@@ -16,6 +16,10 @@ namespace mergewise {
 [[nodiscard]] std::optional<std::string> note_without_srun(const std::vector<std::string>& words,
                                                            const VariableLookup& environment);
 
+/// Returns whether this process belongs to the batch script of a job of several nodes, and not to a
+/// step or to an interactive shell.
+[[nodiscard]] bool is_batch_script_of_several_nodes(const VariableLookup& environment);
+
 /// Returns the first node of a Slurm node list, such as "n07" for "n[07-09,12],gpu3".
 [[nodiscard]] std::string first_node(const std::string& node_list);
 

@@ -90,7 +90,6 @@ std::string present_setting_text(const Job& job) {
 
 Assumptions open_assumptions(const Job& job, const Simulation& simulation) {
   Assumptions assumed{.values = assumed_values(job), .remarks = hardware_remarks(job)};
-  assumed.remarks.push_back(job.workload.model_warning);
   assumed.remarks.push_back(doubt_of(simulation, job.workload));
   std::erase(assumed.remarks, "");
   return assumed;
@@ -103,7 +102,6 @@ std::string assumptions_of(const Job& job, const StepFit& fit) {
   if (!values.empty()) sentences.push_back("Assumed: " + join(values) + ".");
   std::ranges::move(hardware_remarks(job), std::back_inserter(sentences));
   sentences.push_back(trained_text(workload));
-  sentences.push_back(workload.model_warning);
   if (workload.model && workload.model->recorded)
     sentences.push_back(join(workload.model->recorded->assumptions, " "));
   std::erase(sentences, "");

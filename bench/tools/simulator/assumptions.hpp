@@ -8,7 +8,7 @@
 
 namespace mergewise {
 
-/// Returns sentences such as "Assumed: --batch 1, --gpu v100.". The job must have a network.
+/// Returns sentences such as "Assumed: --batch 64, --gpu v100.". The job must have a network.
 [[nodiscard]] std::string assumptions_of(const Job& job, const StepFit& fit);
 
 /// Returns those assumptions in parts that a ranking can merge over its jobs. It leaves out the

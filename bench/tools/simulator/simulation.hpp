@@ -45,8 +45,8 @@ struct SimulatedWorkload {
   /// The shapes of a built-in model or a Hugging Face config. Without them, activations are
   /// unknown.
   std::shared_ptr<const Model> model{};
-  std::string model_id{};       ///< what build_model() takes to build it with another input
-  std::string model_warning{};  ///< what the model lacks of the user's job
+  std::string model_id{};          ///< what build_model() takes to build it with another input
+  bool has_default_batch = false;  ///< Neither the user nor a file chose `batch`.
   MemoryConfig memory{};
   bool has_bf16 = true;   ///< It is false if the GPU is known to lack that type.
   bool unfitted = false;  ///< whether the GPU of modeled layer times was fitted to no published run
@@ -160,7 +160,7 @@ struct Simulation {
 /// - a profile without ranks, if there are no clusters;
 /// - a bandwidth for a cluster that has published costs;
 /// - a compressor that has neither costs nor an accelerator to model them on.
-[[nodiscard]] Simulation load_simulation(const SimulateConfig& config,
+[[nodiscard]] Simulation load_simulation(const SimulateConfig& asked,
                                          std::optional<Framework> framework = std::nullopt);
 
 /// A result is complete up to this many cases, and this many tensors summed over all cases. A

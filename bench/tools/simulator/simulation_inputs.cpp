@@ -5,6 +5,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/data_directory.hpp"
+#include "bench/loaders/default_batch.hpp"
 #include "bench/loaders/load_workloads.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/profile_cases.hpp"
@@ -191,7 +192,6 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
     }
     on_each.back().networks = networks;
     on_each.back().model_id = resolve_model(workload).id;
-    on_each.back().model_warning = resolve_model(workload).warning;
   }
   return on_each;
 }
@@ -309,7 +309,9 @@ std::vector<SimulatedWorkload> on_link(const std::vector<SimulatedWorkload>& wor
 
 }  // namespace
 
-Simulation load_simulation(const SimulateConfig& config, std::optional<Framework> framework) {
+Simulation load_simulation(const SimulateConfig& asked, std::optional<Framework> framework) {
+  SimulateConfig config = asked;
+  config.workloads = with_default_batches(asked.workloads, LayerDevice::kGpu);
   const GivenCosts costs = given_costs(config);
   Simulation simulation;
   simulation.name = config.name;
@@ -322,6 +324,7 @@ Simulation load_simulation(const SimulateConfig& config, std::optional<Framework
     for (SimulatedWorkload& loaded : load_one(config.workloads[i], config, accelerators)) {
       apply_config(config, costs, loaded, simulation);
       loaded.given = given_inputs(config, config.workloads[i]);
+      loaded.has_default_batch = lacks_batch(asked.workloads[i]);
       if (const auto ratio = config.workloads[i].comm_ratio) loaded.ratio = RatioFit{*ratio};
       if (loaded.ratio && config.measured != MeasuredSteps{})
         fail_at_entry(config, "measured", 0,

@@ -19,7 +19,7 @@ def record_shapes(
     inputs: Callable[[int], object],
     *,
     name: str,
-    batch: int,
+    batch: int | None,
     loss: Callable[[Any], Any] | None = None,
     device: str | None = None,
     sequence_length: int | None = None,
@@ -32,9 +32,9 @@ def record_shapes(
 
     `build` makes the module. Its weights are allocated only if `device` is given, or if its work depends on them.
     `inputs` makes the CPU tensors for a batch size, and `loss` takes the model's output. `batch` becomes the file's
-    default batch size. It is the only one if the model's work does not follow the batch size. `assumptions` are
-    sentences that every answer repeats. `layer_drop` says that `build` has turned the model's layer drop off.
-    `architecture` names the class of Transformers that `build` makes, unchanged or with LoRA.
+    default batch size, and None leaves that open. It is the only one if the model's work does not follow the batch
+    size. `assumptions` are sentences that every answer repeats. `layer_drop` says that `build` has turned the model's
+    layer drop off. `architecture` names the class of Transformers that `build` makes, unchanged or with LoRA.
 
     Some of PyTorch's operators are replaced during the call, so no other thread may use PyTorch meanwhile.
     """
@@ -47,5 +47,6 @@ def record_shapes(
     from mergewise_export.shapes import document, steps
 
     real_device = training.choose_device(torch, device) if device else None
-    recording = steps.record(build, inputs, loss, batch, real_device)
-    return document.document_of(recording, name, sequence_length, assumptions, library, layer_drop, architecture)
+    recording = steps.record(build, inputs, loss, batch or 1, real_device)
+    shapes = document.document_of(recording, name, sequence_length, assumptions, library, layer_drop, architecture)
+    return shapes | {"batch_given": True} if batch == 1 else shapes

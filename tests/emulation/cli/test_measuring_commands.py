@@ -71,6 +71,14 @@ def test_ranks_all_takes_every_gpu(machine):
     assert [case["ranks"] for case in machine.result()["cases"]] == [3]
 
 
+def test_so_do_calibrate_and_recommend(machine):
+    little = ("--largest", 4, "--collectives", "all_reduce", "--variants", "isolated")
+    said = machine.call(machine.program, "calibrate", *little, "--device", "cuda", PTX_GPUS="3")
+    assert "3 ranks" in said, said
+    machine.call(machine.program, *RECOMMEND, "--device", "cuda", PTX_GPUS="3", PTX_RACES="0")
+    assert {case["ranks"] for case in machine.result()["cases"]} == {3}
+
+
 def test_an_emulated_link_is_not_called_nccl(machine):
     said = machine.run(link={"a_us": 1, "gbps": 100, "ranks": 4})
     assert said.splitlines()[0].endswith("collective library: none, a kernel emulates NCCL")

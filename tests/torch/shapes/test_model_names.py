@@ -258,6 +258,9 @@ def test_own_code_is_recorded_on_fake_or_real_tensors(user):
     assert "The work depends on values" in user.run(export + "branching").stderr
     user.run(export + "branching --device cpu -o real.json")
     assert user.trained("plain.yaml --batch 5") == user.trained("real.json") == 36
+    user.run(export + "plain --batch 1 -o one.yaml")
+    for file, batch in ("plain.yaml", 64), ("one.yaml", 1):
+        assert json.loads(user.run(f"describe {file} --json").stdout)["batch"] == batch
     assert "LoRA cannot be added" in user.error("simulate --model plain.yaml --lora 2 --gpu a100 --ranks 2")
     assert "--lora needs --shapes" in user.error("export --model my:plain --batch 1 --lora 2")
 

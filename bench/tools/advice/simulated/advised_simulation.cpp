@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/simulated/advised_simulation.hpp"
 
+#include "bench/core/error.hpp"
 #include "bench/tools/advice/simulated/simulated_advice.hpp"
 #include "bench/tools/simulator/in_parallel.hpp"
 #include "bench/tools/simulator/job_fields.hpp"
 #include "bench/tools/simulator/scenario_list.hpp"
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -47,13 +50,36 @@ std::vector<SimulatedSetting> settings_of(const Simulation& simulation,
   return settings;
 }
 
+// "It does not fit" would blame the model for a batch that the user never chose.
+void require_default_batches_to_fit(const std::vector<const SimulatedWorkload*>& workloads,
+                                    const std::vector<std::optional<SettingAdvice>>& advice) {
+  std::set<std::string> fitting;
+  for (std::size_t i = 0; i < advice.size(); ++i) {
+    if (!advice[i] || advice[i]->outcome != AdviceOutcome::kTooLarge)
+      fitting.insert(workloads[i]->profile.name);
+  }
+  for (const SimulatedWorkload* workload : workloads) {
+    const bool could_be_smaller = workload->has_default_batch && workload->batch > 1;
+    if (!could_be_smaller || fitting.contains(workload->profile.name)) continue;
+    throw InputError(
+        fmt::format("'{}' fits into the GPU's memory under no setting at the default batch of {}: "
+                    "give yours with --batch",
+                    workload->profile.name, workload->batch));
+  }
+}
+
 nlohmann::json advice_of(const Simulation& simulation, std::vector<SimulatedSetting> settings,
                          const Result& result, int threads) {
   std::vector<std::optional<SettingAdvice>> found(settings.size());
+  std::vector<const SimulatedWorkload*> workloads;
+  workloads.reserve(settings.size());
+  for (const SimulatedSetting& setting : settings)
+    workloads.push_back(setting.scenarios.front().workload);
   in_parallel(settings.size(), threads, [&](std::size_t i) {
     found[i] = simulated_advice(simulation, std::move(settings[i]), result,
                                 found.size() <= kMaxDetailedSettings);
   });
+  require_default_batches_to_fit(workloads, found);
   std::vector<SettingAdvice> advice;
   for (auto& job_advice : found) {
     if (job_advice) advice.push_back(std::move(*job_advice));
