@@ -103,7 +103,7 @@ def test_a_sharded_plan_without_the_settings_of_fsdp2_keeps_its_times(program: A
     now = program.json("simulate", tmp_path / "fsdp.yaml", "-o", tmp_path / "now", "--json")
     assert [case["predicted_ns"] for case in now["cases"]] == [185e6, 175e6]
     done = program.run("compare", "--exact", file, tmp_path / "now")
-    assert done.returncode == 1 and "fsdp" in done.stdout, done.stdout + done.stderr
+    assert "not comparable fsdp on blocks" in " ".join(done.stdout.split()) and "1 same" in done.stdout, done.stderr
 
 
 def test_its_launches_are_pooled_by_the_page_and_by_rank(program: Any, tmp_path: Path) -> None:
