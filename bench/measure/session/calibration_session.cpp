@@ -215,6 +215,8 @@ bool CalibrationSession::find_layer_times() {
   if (request_.measure_layers) {
     passes = measure_layer_times(workload);
     if (stopped()) return false;
+    if (is_gpu(request_.device))
+      workload.times_from += fmt::format(" in {}", name_of(request_.compute.precision));
   }
   record_.layers = LayerRecord{name_of(workload.times), workload.times_from, workload.forward_ns,
                                workload.backward_ns(), passes};

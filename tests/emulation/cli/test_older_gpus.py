@@ -47,6 +47,10 @@ def test_calibrate_has_the_precision_of_a_run(machine: Any) -> None:
         "--file",
         ROOT / "configs/models/tiny.yaml",
     )
+    for flags, precision in (((), "bf16"), (("--arithmetic", "tf32"), "tf32")):
+        machine.call(*command, *flags)
+        record = (machine.directory / "out/calibrate/profile.calibration.json").read_text()
+        assert f"real work on these ranks in {precision}" in record
     said = machine.call(*command, "--arithmetic", "tf32", status=2, NVIDIA_TF32_OVERRIDE="0")
     assert "--arithmetic tf32: NVIDIA_TF32_OVERRIDE is 0" in said
 
