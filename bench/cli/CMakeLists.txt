@@ -38,7 +38,6 @@ mergewise_library(cli
     options/report_option.cpp
     report_command.cpp
     reproduce_command.cpp
-    run/resumed_request.cpp
     run/run_advisor.cpp
     run/run_arguments.cpp
     run/run_command.cpp

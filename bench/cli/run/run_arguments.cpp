@@ -4,7 +4,6 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/machine_facts.hpp"
 #include "bench/cli/options/ratio_option.hpp"
-#include "bench/cli/run/resumed_request.hpp"
 #include "bench/cli/run/run_notes.hpp"
 #include "bench/cli/run/run_source.hpp"
 #include "bench/core/text.hpp"
@@ -184,8 +183,6 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
   const std::string out = output_directory(arguments, source);
   if (looks_like_a_file(out))
     note({fmt::format("--out is a directory, so the result will be {}/result.json", out)});
-  const bool resumes_config = arguments.resume && !arguments.config.empty() && !source.stored;
-  if (resumes_config) note(keep_earlier_defaults(source.request, out + "/result.json"));
   if (!source.stored) note(accelerator_notes(accelerator_of(request)));
 
   auto workloads = loaded_workloads(arguments, source);

@@ -71,6 +71,7 @@ def test_flags_files_dry_runs_repetitions_and_steps_have_one_config(
     for words in ways:
         steps, _ = call(gpus, "mergewise_steps", *words, "--benchmark_min_time=0.001", "--benchmark_format=json")
         assert steps["context"]["mergewise_compute"] == f"real GEMMs in {precision}"
+        assert steps["context"].get("mergewise_priority", "normal") == priority
         assert steps["context"]["mergewise_hosts"] == f"1 host with {ranks} ranks"
 
 
@@ -83,15 +84,12 @@ def test_device_cuda_keeps_a_list_of_ranks_or_rejects_it(call: Call, machine: An
 
 
 @pytest.mark.parametrize("compute", [{"mode": "timed", "precision": "fp32"}, {"mode": "gemm", "precision": "tf32"}])
-def test_a_result_with_earlier_defaults_is_resumed_and_repeated_with_them(
-    call: Call, machine: Any, compute: dict[str, str]
-) -> None:
+def test_a_result_with_earlier_defaults_is_repeated_with_them(call: Call, machine: Any, compute: dict[str, str]) -> None:
     def run(*words: object) -> Any:
         return call(2, "mergewise", "run", *words, *LIMITS, "--json")[0]
 
     earlier = write_job(machine, "job.yaml", device="cuda", ranks=[1], compute=compute | {"priority": "normal"})
     config = run(earlier, "-o", "out")["config"]
-    assert run(write_job(machine, "job.yaml", device="cuda"), "-o", "out", "--resume")["config"] == config
     assert run("out/result.json", "-o", "again")["config"] == config
     assert run("out/result.json", "-o", "again", "--resume")["config"] == config
 
