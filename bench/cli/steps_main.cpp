@@ -98,15 +98,6 @@ void note_slow_interleaving(const RunSettings& settings, const std::vector<std::
        "compressor: select one of each with --benchmark_filter to save that time"});
 }
 
-void note_fitted_jobs(const RunSettings& settings, const std::vector<std::size_t>& selected) {
-  const std::vector<CaseSet> singles = list_single_cases(settings);
-  const auto is_fitted = [&](std::size_t index) { return is_fitted_anew(*singles[index].job); };
-  if (std::ranges::none_of(selected, is_fitted)) return;
-  print_notes(
-      {"each run fits a job to its ratio, which can hide a loss from its step: track such jobs "
-       "with `mergewise run`, and leave them out here with --benchmark_filter=-/ratio:"});
-}
-
 ExitCode time_steps(RunArguments arguments, const LibraryFlags& flags) {
   arguments.dry_run = flags.lists;
   arguments.uses_limits = false;  // The library's flags decide how long a case runs.
@@ -125,7 +116,6 @@ ExitCode time_steps(RunArguments arguments, const LibraryFlags& flags) {
   if (is_first && obstacle.empty()) spoil_earlier_output(flags);
   const bool prints_notes = is_first && !local_launch();
   if (prints_notes && flags.interleaves) note_slow_interleaving(settings, selected);
-  if (prints_notes && !flags.out.empty()) note_fitted_jobs(settings, selected);
   note_unused_gpus(settings.config.device, run.identity);
   if (is_alone(run.identity) && run.ranks > 1) return launch_local_ranks(run.ranks);
 

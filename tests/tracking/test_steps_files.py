@@ -56,6 +56,20 @@ def test_a_row_that_was_fitted_to_a_ratio_is_not_comparable(mergewise, plan):
     assert code == 3 and "1 not comparable" in text and "time a stored result.json" in text
 
 
+def test_another_priority_is_not_comparable(mergewise):
+    code, text = compared(mergewise, {"mergewise_priority": "normal"}, {"mergewise_priority": "own"})
+    assert code == 3 and "1 not comparable" in text and "priority: own" in text
+
+
+def test_a_history_without_priorities_goes_on(mergewise):
+    for number in range(8):
+        priority = {"mergewise_priority": "own"} if number > 5 else {}
+        write(f"{number}.json", plan="a", mergewise_compute="real GEMMs in bf16", **priority)
+        assert mergewise(f"history add {number}.json").code == 0
+    done = mergewise("history check")
+    assert done.code == 0 and "1 same" in done.out, done.out
+
+
 def test_a_row_with_the_ratio_of_a_stored_result_is_compared(mergewise):
     side = {"name": FITTED, "plan": "a", "is_stored": True}
     assert compared(mergewise, side, side)[0] == 0

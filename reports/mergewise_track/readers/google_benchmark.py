@@ -115,6 +115,7 @@ def _machine(context: Context) -> Fields:
             "processor": f"{context.num_cpus} CPUs, caches of {caches} KiB" if context.num_cpus else None,
             "device": context.mergewise_device,
             "compute": context.mergewise_compute,
+            "priority": context.mergewise_priority,
             "hosts": context.mergewise_hosts,
             "network": context.mergewise_link,
         }

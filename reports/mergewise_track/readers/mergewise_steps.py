@@ -22,6 +22,7 @@ class Context(Struct):
     # Earlier builds lack these.
     mergewise_method: str = "1"
     mergewise_nccl_network: str | None = None
+    mergewise_priority: str | None = None
     mergewise_variables: str | None = None
 
 
