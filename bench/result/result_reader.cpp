@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include <cmath>
+#include <cstring>
 #include <fstream>
 #include <sstream>
 
@@ -22,17 +23,18 @@ using ParseEvent = json::parse_event_t;
 
 // Copying a document recurses, so its depth is limited. The parser's own callback could do that,
 // but it needs quadratic time for a list of maps.
-void check_depth(std::string_view text) {
+void check_depth(const std::string& text) {
   int depth = 0;
   bool in_string = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const char letter = text[i];
-    if (letter == '\\') ++i;
-    if (letter == '"') in_string = !in_string;
-    if (in_string) continue;
-    if (letter == ']' || letter == '}') --depth;
-    if ((letter == '[' || letter == '{') && ++depth > kDataLimits.max_depth)
-      throw InputError("it is nested too deeply");
+  for (const char* at = text.c_str(); (at = std::strpbrk(at, R"("\[]{})")) != nullptr; ++at) {
+    if (*at == '\\') {
+      if (*++at == '\0') return;
+    } else if (*at == '"') {
+      in_string = !in_string;
+    } else if (!in_string) {
+      depth += *at == '[' || *at == '{' ? 1 : -1;
+      if (depth > kDataLimits.max_depth) throw InputError("it is nested too deeply");
+    }
   }
 }
 
@@ -96,7 +98,7 @@ json read_result_document(const std::filesystem::path& file) {
   check_depth(text);
   json document;
   try {
-    document = json::parse(text);
+    document = json::parse(text.data(), text.data() + text.size());
   } catch (const json::exception& error) {
     throw InputError(excerpt(error.what(), 200));
   }
