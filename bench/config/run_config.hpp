@@ -89,7 +89,8 @@ struct WorkloadConfig {
 struct RatioRule {
   /// A backward pass is never made shorter than this. The link is slowed instead. 0 slows no link.
   Nanoseconds min_backward_ns = 0;
-  Nanoseconds min_latency_ns = 0;  ///< A collective on a slowed link takes at least this long.
+  /// In every job with a ratio, a collective takes at least this long.
+  Nanoseconds min_latency_ns = 0;
   /// Whether a ratio counts the compressor's message, and not the uncompressed gradients.
   bool of_compressed = false;
   friend bool operator==(const RatioRule&, const RatioRule&) = default;
