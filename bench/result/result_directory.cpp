@@ -148,6 +148,13 @@ void ResultDirectory::use_unique_names() {
   saved_ = false;
 }
 
+void ResultDirectory::continue_older() {
+  if (!suffix_.empty()) return;  // Another run has the plain names.
+  saved_ = true;
+  std::error_code ignored;
+  fs::remove(report_file(file("result")), ignored);  // It would show an earlier state.
+}
+
 void ResultDirectory::save(const Result& result) {
   std::error_code ignored;
   const auto taken = [&] { return fs::is_regular_file(file("result"), ignored); };

@@ -26,6 +26,9 @@ class ResultDirectory {
   /// backed up with a timestamp. Only a simulation that equals the older one leaves no backup.
   /// Throws BackendError.
   void save(const Result& result);
+  /// Makes the older result the first state of this one, so that save() replaces it without a
+  /// backup.
+  void continue_older();
   /// Returns whether any save() wrote file("result").
   [[nodiscard]] bool saved() const { return saved_; }
   /// Returns the path of STEM.json, or of STEM-TIME-PID.json if another run has the plain names.

@@ -50,7 +50,12 @@ std::optional<RunDifference> change_since(const Result& finished, const Result& 
   return difference_of_facts(facts_of_result(finished), now, kMayDifferOnResuming);
 }
 
-Result finished_part(const std::filesystem::path& file, const Result& result) {
+struct FinishedPart {
+  Result result;
+  bool is_whole = false;
+};
+
+FinishedPart finished_part(const std::filesystem::path& file, const Result& result) {
   const auto reject = [&](const std::string& why, const char* advice) {
     return InputError(fmt::format("cannot resume {}: {}; {}leave out --resume to start anew",
                                   file.string(), why, advice));
@@ -64,13 +69,15 @@ Result finished_part(const std::filesystem::path& file, const Result& result) {
                                earlier.method, result.method),
                    "finish it with the release that started it, or ");
     }
+    const std::size_t stored_cases = earlier.cases.size();
     drop_unfinished_sets(earlier);
     if (const auto change = change_since(earlier, result)) {
       throw reject(
           fmt::format("{} was {} and is now {}", change->field, change->before, change->now),
           "run it as it was, or ");
     }
-    return earlier;
+    const bool is_whole = earlier.cases.size() == stored_cases;
+    return {.result = std::move(earlier), .is_whole = is_whole};
   } catch (const DamagedResult& error) {
     throw reject(fmt::format("it is damaged ({})", error.why()), "");
   } catch (const nlohmann::json::exception& error) {
@@ -115,12 +122,12 @@ void check_same_convolutions(const Result& result, const std::string& model, std
   }
 }
 
-void resume_from(Result& result, const std::filesystem::path& file) {
-  Result earlier = finished_part(file, result);
+bool resume_from(Result& result, const std::filesystem::path& file) {
+  auto [earlier, is_whole] = finished_part(file, result);
   if (earlier.cases.empty()) {
     result.run_id = earlier.run_id;
     result.fitted_jobs = std::move(earlier.fitted_jobs);
-    return;
+    return false;
   }
   earlier.resumed.push_back({.started = result.started,
                              .environment = result.environment,
@@ -130,6 +137,7 @@ void resume_from(Result& result, const std::filesystem::path& file) {
   earlier.complete = false;
   earlier.advice = {};
   result = std::move(earlier);
+  return is_whole;
 }
 
 }  // namespace mergewise

@@ -23,8 +23,9 @@ void sort_sets(std::vector<CaseRecord>& cases, const std::vector<SetKey>& order)
 
 /// Copies the run id and the finished case sets of `file`, which are those without a partial or
 /// failed case, into a result that has no cases yet. Throws InputError if the file is not a result,
-/// if it measured something else, or with another method. `result` is then unchanged.
-void resume_from(Result& result, const std::filesystem::path& file);
+/// if it measured something else, or with another method. `result` is then unchanged. Returns
+/// whether the file had cases, and `result` now has all of them.
+[[nodiscard]] bool resume_from(Result& result, const std::filesystem::path& file);
 
 /// Throws InputError if a resumed run's cases of this model ran its convolutions in another way.
 void check_same_convolutions(const Result& result, const std::string& model, std::int64_t batch,

@@ -110,6 +110,7 @@ def test_resuming_a_finished_run_changes_nothing(program: Any, disproved_costs: 
         assert program.run(*run, "--resume", COLUMNS="400").stdout == first.stdout
         after = result_of(tmp_path)
         assert len(after.pop("resumed")) == starts and after == before
+    assert not list(tmp_path.glob("result-*"))
 
 
 def test_a_result_of_another_method_is_refused(program: Any, folder: Path) -> None:

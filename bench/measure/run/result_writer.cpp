@@ -131,8 +131,9 @@ void ResultWriter::resume(std::vector<SetKey> set_order) {
   const std::scoped_lock lock(mutex_);
   set_order_ = std::move(set_order);
   const std::filesystem::path directory = file("result").parent_path();
-  if (std::filesystem::exists(directory / "result.json"))
-    resume_from(result_, directory / "result.json");
+  if (!std::filesystem::exists(directory / "result.json")) return;
+  const bool loses_no_case = resume_from(result_, directory / "result.json");
+  if (loses_no_case) directory_.continue_older();
   if (result_.cases.empty()) return;
   has_verdict_ = false;
   *earlier_events_ = read_chrome_events(directory / "trace.json");
