@@ -2,10 +2,11 @@
 // Reads and writes a struct from one list of its keys. A type takes part by a function
 //   void fields(auto& io, Is<Type> auto& value) { io("key", value.member); ... }
 // in this namespace. The macros of nlohmann-json cannot do that for a file that flattens nested
-// structs, and tells a missing key from null.
+// structs, and tells a missing key from null. The parameter Json defers the need for the complete
+// type to the caller's source.
 #pragma once
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 
 #include <cmath>
 #include <concepts>
@@ -14,8 +15,6 @@
 #include <vector>
 
 namespace mergewise::stored {
-
-using nlohmann::json;
 
 template <typename Given, typename Type>
 concept Is = std::same_as<std::remove_cvref_t<Given>, Type>;
@@ -30,26 +29,27 @@ enum class Presence {
 };
 
 /// Specialize this for a type whose JSON is no map of its members.
-template <typename T>
+template <typename T, typename Json = nlohmann::json>
 struct Codec;
 
-template <typename T>
-json encode(const T& value) {
-  return Codec<T>::encode(value);
+template <typename T, typename Json = nlohmann::json>
+Json encode(const T& value) {
+  return Codec<T, Json>::encode(value);
 }
 
 /// Throws nlohmann::json::exception for a missing key or a wrong type.
-template <typename T>
-T decode(const json& in) {
-  return Codec<T>::decode(in);
+template <typename T, typename Json>
+T decode(const Json& in) {
+  return Codec<T, Json>::decode(in);
 }
 
+template <typename Json>
 struct Writer {
-  json& out;
+  Json& out;
 
   template <typename T>
   void operator()(const char* key, const T& value, Presence presence = Presence::kRequired) {
-    json written = encode(value);
+    Json written = encode(value);
     const bool is_always_written =
         presence == Presence::kRequired || presence == Presence::kOptional;
     if (is_always_written || written != encode(T{})) {
@@ -71,8 +71,9 @@ struct Writer {
   }
 };
 
+template <typename Json>
 struct Reader {
-  const json& in;
+  const Json& in;
 
   template <typename T>
   void operator()(const char* key, T& value, Presence presence = Presence::kRequired) {
@@ -91,64 +92,65 @@ struct Reader {
 };
 
 template <typename T>
-concept HasFields = requires(Reader& io, T& value) {
+concept HasFields = requires(Reader<nlohmann::json>& io, T& value) {
   fields(io, value);
 };
 
-template <typename T>
+template <typename T, typename Json>
 struct Codec {
-  static json encode(const T& value) {
+  static Json encode(const T& value) {
     if constexpr (HasFields<T>) {
-      json out = json::object();
-      Writer writer{out};
+      Json out = Json::object();
+      Writer<Json> writer{out};
       fields(writer, value);
       return out;
     } else {
       return value;
     }
   }
-  static T decode(const json& in) {
+  static T decode(const Json& in) {
     if constexpr (HasFields<T>) {
-      static_cast<void>(in.get_ref<const json::object_t&>());  // Its keys may all be optional.
+      static_cast<void>(
+          in.template get_ref<const typename Json::object_t&>());  // Its keys may all be optional.
       T value{};
-      Reader reader{in};
+      Reader<Json> reader{in};
       fields(reader, value);
       return value;
     } else {
-      return in.get<T>();
+      return in.template get<T>();
     }
   }
 };
 
 /// JSON has no NaN and no infinity, so what is not defined is null.
-template <>
-struct Codec<double> {
-  static json encode(double value) { return std::isfinite(value) ? json(value) : json(); }
-  static double decode(const json& in) {
-    return in.is_null() ? std::numeric_limits<double>::quiet_NaN() : in.get<double>();
+template <typename Json>
+struct Codec<double, Json> {
+  static Json encode(double value) { return std::isfinite(value) ? Json(value) : Json(); }
+  static double decode(const Json& in) {
+    return in.is_null() ? std::numeric_limits<double>::quiet_NaN() : in.template get<double>();
   }
 };
 
-template <typename T>
-struct Codec<std::optional<T>> {
-  static json encode(const std::optional<T>& value) {
-    return value ? stored::encode(*value) : json();
+template <typename T, typename Json>
+struct Codec<std::optional<T>, Json> {
+  static Json encode(const std::optional<T>& value) {
+    return value ? stored::encode(*value) : Json();
   }
-  static std::optional<T> decode(const json& in) {
+  static std::optional<T> decode(const Json& in) {
     return in.is_null() ? std::nullopt : std::optional(stored::decode<T>(in));
   }
 };
 
-template <typename T>
-struct Codec<std::vector<T>> {
-  static json encode(const std::vector<T>& values) {
-    json out = json::array();
+template <typename T, typename Json>
+struct Codec<std::vector<T>, Json> {
+  static Json encode(const std::vector<T>& values) {
+    Json out = Json::array();
     for (const T& value : values) out.push_back(stored::encode(value));
     return out;
   }
-  static std::vector<T> decode(const json& in) {
+  static std::vector<T> decode(const Json& in) {
     std::vector<T> values;
-    for (const json& value : in.get_ref<const json::array_t&>())
+    for (const Json& value : in.template get_ref<const typename Json::array_t&>())
       values.push_back(stored::decode<T>(value));
     return values;
   }

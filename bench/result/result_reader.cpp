@@ -4,7 +4,7 @@
 #include "bench/config/node.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 #include "bench/result/upgrade.hpp"
 
 #include <fmt/format.h>
@@ -61,10 +61,13 @@ void check_case(const CaseRecord& record, const Result& result) {
   const auto profile = result.profiles.find(record.set.profile);
   if (profile == result.profiles.end())
     throw InputError(fmt::format("it lacks the profile '{}'", excerpt(record.set.profile)));
-  for (const MeasuredSpan& span : record.recorded.spans)
-    check_span(plan, span.activity, span.group);
-  for (const Span& span : record.predicted.spans)
-    check_span(plan, name_of(span.activity), span.index);
+  if (result.simulated) {
+    for (const Span& span : record.predicted.spans)
+      check_span(plan, name_of(span.activity), span.index);
+  } else {
+    for (const MeasuredSpan& span : record.recorded.spans)
+      check_span(plan, span.activity, span.group);
+  }
   check(plan, profile->second.tensors.size());
 }
 
@@ -108,7 +111,7 @@ json read_result_document(const std::filesystem::path& file) {
   return document;
 }
 
-Result result_from(json& document) {
+Result result_from(json document) {
   upgrade(document);
   Result result = decode_result(document);
   for (const CaseRecord& record : result.cases) check_case(record, result);
@@ -124,8 +127,7 @@ DamagedResult::DamagedResult(const std::filesystem::path& file, const std::excep
 
 Result read_result(const std::filesystem::path& file) {
   try {
-    json document = read_result_document(file);
-    return result_from(document);
+    return result_from(read_result_document(file));
   } catch (const json::exception& error) {
     throw DamagedResult(file, error);
   } catch (const InputError& error) {

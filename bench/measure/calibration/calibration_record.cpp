@@ -6,7 +6,7 @@
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/result.hpp"
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

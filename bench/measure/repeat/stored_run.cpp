@@ -11,7 +11,7 @@
 #include "bench/measure/repeat/edited_config.hpp"
 #include "bench/measure/repeat/workload_sources.hpp"
 #include "bench/plan/time_model.hpp"
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>

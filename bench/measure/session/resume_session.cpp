@@ -4,7 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/result/facts.hpp"
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 #include "bench/runtime/backend/machines.hpp"
 
 #include <nlohmann/json.hpp>

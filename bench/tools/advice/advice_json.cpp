@@ -3,7 +3,7 @@
 #include "bench/core/text.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/result.hpp"
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 #include "bench/settings/bucket_caps.hpp"
 #include "bench/tools/advice/advice.hpp"
 

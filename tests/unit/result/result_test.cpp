@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/result/result.hpp"
 
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 #include "tests/support/paths.hpp"
 
 #include <gmock/gmock.h>

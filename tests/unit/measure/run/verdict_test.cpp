@@ -2,7 +2,7 @@
 #include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/records.hpp"
 #include "bench/result/comparisons.hpp"
-#include "bench/result/result_json.hpp"
+#include "bench/result/result_keys.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/tools/advice/result_advice.hpp"
 #include "tests/support/one_set.hpp"
