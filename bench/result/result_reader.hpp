@@ -18,8 +18,8 @@ namespace mergewise {
 /// JSON or of another schema.
 [[nodiscard]] nlohmann::json read_result_document(const std::filesystem::path& file);
 
-/// Upgrades the document, and reads it. Throws InputError or nlohmann::json::exception if it is
+/// Reads the document of any build. Throws InputError or nlohmann::json::exception if it is
 /// damaged.
-[[nodiscard]] Result result_from(nlohmann::json& document);
+[[nodiscard]] Result result_from(nlohmann::json document);
 
 }  // namespace mergewise

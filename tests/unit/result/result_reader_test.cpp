@@ -66,8 +66,7 @@ void find_lost_values(const json& stored, const json& again, const std::string& 
 TEST(ReadResult, ReturnsEveryValueOfEveryStoredResult) {
   std::size_t cases = 0;
   for (json& stored : results_of_the_repository()) {
-    json upgraded = stored;
-    const Result result = result_from(upgraded);
+    const Result result = result_from(stored);
     cases += result.cases.size();
     // These judge the cases, so each build derives them by its own rules.
     for (const char* key : {"verdict", "conclusion", "comparisons", "low_power", "trust", "facts"})

@@ -118,7 +118,7 @@ TEST(Ranking, HasNoSuchSentenceAfterAHealthyTable) {
 TEST(Ranking, DoubtsNoTimesThatItDoesNotShow) {
   EXPECT_THAT(distrust_of({flagged_case(2, "max", {Flag::kEmulatedGpu, Flag::kFewSamples})}),
               Not(HasSubstr("Do not trust")));
-  CaseRecord unmeasured = flagged_case(2, "", {"unstable"});
+  CaseRecord unmeasured = flagged_case(2, "", {Flag::kUnstable});
   unmeasured.timed.summary.reset();
   EXPECT_THAT(distrust_of({unmeasured}), Not(HasSubstr("Do not trust")));
 }

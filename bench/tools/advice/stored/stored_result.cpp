@@ -127,8 +127,8 @@ void complete_advice(Result& result, const std::filesystem::path& file) {
 DiagnosedResult stored_advice(const std::filesystem::path& file,
                               std::optional<Framework> framework) {
   return reading(file, [&] {
-    nlohmann::json document = for_framework(file, framework);
-    const nlohmann::json advice = advice_for(result_from(document), framework);
+    const nlohmann::json advice =
+        advice_for(result_from(for_framework(file, framework)), framework);
     std::string text = advice_text(with_plan_paths(advice, file));
     if (text.empty()) text = advice.at("headline").get<std::string>() + "\n";
     DiagnosedResult found{{}, {}, std::move(text)};
