@@ -58,14 +58,16 @@ def test_a_row_that_was_fitted_to_a_ratio_is_not_comparable(mergewise, plan):
 
 def test_another_priority_is_not_comparable(mergewise):
     code, text = compared(mergewise, {"mergewise_priority": "normal"}, {"mergewise_priority": "own"})
-    assert code == 3 and "1 not comparable" in text and "priority: own" in text
+    assert code == 3 and "1 not comparable" in text and "priority: normal -> own" in text
 
 
 def test_a_history_without_priorities_goes_on(mergewise):
     for number in range(8):
         priority = {"mergewise_priority": "own"} if number > 5 else {}
         write(f"{number}.json", plan="a", mergewise_compute="real GEMMs in bf16", **priority)
-        assert mergewise(f"history add {number}.json").code == 0
+        assert mergewise(f"history add --label n{number} {number}.json").code == 0
+        if number == 3:
+            assert mergewise("history baseline --latest").code == 0
     done = mergewise("history check")
     assert done.code == 0 and "1 same" in done.out, done.out
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`mergewise run` on one GPU, with its kernels as nvcc compiled them."""
 
-import json
 import sys
 from itertools import product
 

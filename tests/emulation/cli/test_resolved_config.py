@@ -84,7 +84,9 @@ def test_device_cuda_keeps_a_list_of_ranks_or_rejects_it(call: Call, machine: An
 
 
 @pytest.mark.parametrize("compute", [{"mode": "timed", "precision": "fp32"}, {"mode": "gemm", "precision": "tf32"}])
-def test_a_result_with_earlier_defaults_is_repeated_with_them(call: Call, machine: Any, compute: dict[str, str]) -> None:
+def test_a_result_with_earlier_defaults_is_repeated_with_them(
+    call: Call, machine: Any, compute: dict[str, str]
+) -> None:
     def run(*words: object) -> Any:
         return call(2, "mergewise", "run", *words, *LIMITS, "--json")[0]
 
