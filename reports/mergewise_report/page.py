@@ -14,6 +14,7 @@ from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
+from mergewise_report.secret_variables import environment_without_secrets
 from mergewise_report.step_matrix import step_matrix
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
@@ -174,7 +175,7 @@ def _run(whole, ident, left, errors, exported=False):
         sections=views,
         calibrations=_calibrations(result, ident),
         costs=tables.given_costs(result),
-        environment=tables.flatten(result.environment),
+        environment=tables.flatten(environment_without_secrets(result.environment)),
         config=json.dumps(result.config, indent=2, ensure_ascii=False),
         compressors=_compressors(settings, ident) if exported and not result.simulated else [],
         groups=groups,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps other programs' keys out of comparisons. Older results and the files of nccl-tests may hold them."""
+"""Keeps other programs' keys out of pages, comparisons and histories. Older results and nccl-tests record them."""
 
 import re
 from collections.abc import Mapping
@@ -23,3 +23,10 @@ def without_secrets(settings: Mapping[str, str]) -> dict[str, str]:
         for name, value in settings.items()
         if not _is_secret(name)
     }
+
+
+def environment_without_secrets(environment: Mapping[str, object]) -> dict[str, object]:
+    settings = environment.get("settings")
+    if not isinstance(settings, dict):
+        return dict(environment)
+    return {**environment, "settings": {name: value for name, value in settings.items() if not _is_secret(name)}}

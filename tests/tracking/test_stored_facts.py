@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from mergewise_report import results, side_by_side
+from mergewise_report import cli, results, side_by_side
 from mergewise_report.older_builds.facts import facts_of
 from mergewise_report.secret_variables import without_secrets
 from needs import BUILD
@@ -135,6 +135,11 @@ def test_a_secret_in_an_older_result_is_not_listed(mergewise, stored, command):
     old["facts"]["variables"] |= variables
     listed = str(listed_by(command, mergewise, old, stored))
     assert "0x7fff" in listed and "hush" not in listed
+    if command == "history":
+        assert b"hush" not in Path("mergewise-history.db").read_bytes()
+    if command == "report":
+        assert cli.main(["html", "a.json", "-o", "a.html"]) == 0
+        assert "0x7fff" in Path("a.html").read_text() and "hush" not in Path("a.html").read_text()
 
 
 def test_a_secret_is_dropped_from_the_variables_of_steps():

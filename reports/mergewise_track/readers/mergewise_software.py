@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from mergewise_report.facts import CHOOSING_CASES, CONFIG, Facts, flattened
+from mergewise_report.secret_variables import environment_without_secrets, without_secrets
 from mergewise_report.stored_labels import Communicator
 
 from mergewise_track.cases import COMMAND, RUN, SCRIPT, Fields, nonempty_fields, option_key
@@ -55,6 +56,7 @@ def _readable(name: str, value: Any) -> Any:
 
 def _beside_facts(environment: Mapping[str, Any]) -> Fields:
     """Returns what may explain a change, but is no fact because runs that differ in it can be pooled."""
+    environment = environment_without_secrets(environment)
     build, host, gpu, variables = (environment.get(key) or {} for key in ("mergewise", "host", "gpu", "settings"))
     return nonempty_fields(
         {
@@ -75,6 +77,8 @@ def software_of(facts: Facts, environment: Mapping[str, Any], communicator: Comm
     shared = {
         name: _readable(name, value) for name, value in facts.items() if name not in (*CHOOSING_CASES, *_OF_RULES)
     }
+    if isinstance(variables := shared.get("variables"), dict):
+        shared["variables"] = without_secrets(variables)
     found = _beside_facts(environment)
     if communicator.nccl_version:  # Older results have the version only here, and histories only for such cases.
         found["NCCL"] = str(shared.pop("version.nccl", communicator.nccl_version))
