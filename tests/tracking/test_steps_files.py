@@ -61,7 +61,7 @@ def test_another_priority_is_not_comparable(mergewise):
     assert code == 3 and "1 not comparable" in text and "priority: normal -> own" in text
 
 
-def test_a_history_without_priorities_goes_on(mergewise):
+def test_a_priority_that_was_not_recorded_is_not_taken_for_the_default(mergewise):
     for number in range(8):
         priority = {"mergewise_priority": "own"} if number > 5 else {}
         write(f"{number}.json", plan="a", mergewise_compute="real GEMMs in bf16", **priority)
@@ -69,7 +69,7 @@ def test_a_history_without_priorities_goes_on(mergewise):
         if number == 3:
             assert mergewise("history baseline --latest").code == 0
     done = mergewise("history check")
-    assert done.code == 0 and "1 same" in done.out, done.out
+    assert done.code == 3 and "not comparable" in done.out, done.out
 
 
 def test_a_row_with_the_ratio_of_a_stored_result_is_compared(mergewise):

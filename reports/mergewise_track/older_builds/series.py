@@ -87,8 +87,6 @@ def _older_keys(history: History) -> dict[Series, Series]:
             machine.setdefault("precision", software.get("precision", "fp32"))
         # An entry of several configs has all their priorities.
         priorities = software.get("priority", "normal").split(" and ")
-        if "compute" in machine:  # The rows of mergewise_steps had no priority at all.
-            priorities = ["normal", "equal", "own"]
         for own in (machine, *({"priority": priority} | machine for priority in priorities)):
             if (today := structs.replace(series, machine=tuple(sorted(own.items())))) not in stored:
                 found[today] = series
