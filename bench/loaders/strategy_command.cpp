@@ -121,11 +121,15 @@ ReadyPlan printed_plan(const std::string& name, const std::string& output, const
   if (!buckets.deferred.empty()) {
     if (profile.compressor != "none")
       return {name, {}, "a plan with a norm sends uncompressed gradients only"};
+    // A skipped case would let the run succeed without the rule for which it was started.
     if (!profile.ranks || !profile.reduce_scatter || !profile.all_gather) {
-      return {name,
-              {},
+      return {
+          .strategy = name,
+          .plan = {},
+          .reason =
               "a plan with a norm needs the costs of reduce_scatter and all_gather: add them to "
-              "the profile, or let a run calibrate them for the model"};
+              "the profile, or run the config with this command, which calibrates them",
+          .failed = true};
     }
   }
   ReadyPlan own{name, buckets.plan(name, collective)};
