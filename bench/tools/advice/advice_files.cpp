@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/advice_files.hpp"
 
+#include "bench/config/node.hpp"
 #include "bench/core/add_if_new.hpp"
 #include "bench/plan/deferral.hpp"
 #include "bench/result/result.hpp"
@@ -74,7 +75,11 @@ std::string write_advice_files(const json& advice, const ResultDirectory& direct
   }
   if (lists.empty()) return lines;
   const std::filesystem::path file = directory.file(kCapsFile);
-  write_file(file, json_text(lists, 1) + "\n");
+  const std::string text = json_text(lists, 1) + "\n";
+  // A training job may use the older list.
+  if (std::filesystem::is_regular_file(file) && read_file(file, kDataLimits) != text)
+    back_up_with_timestamp({file});
+  write_file(file, text);
   return lines + fmt::format("Caps:   {}\n", file.string());
 }
 
