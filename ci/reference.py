@@ -150,7 +150,7 @@ def parts_of(node: Node) -> list[Node]:
 
 def keys_of(node: Node) -> Iterator[tuple[str, Node, bool]]:
     """The name and schema of each key, and whether it is required. Parts with a title have their own table."""
-    needed = {*node.get("required", []), *node.get("x-usually-required", [])}
+    needed = set(node.get("required", []))
     needed = needed.union(*node.get("dependentRequired", {}).values())
     # A map that allows any key may constrain a few of them. A list of only those would look complete.
     complete = "title" in node or node.get("additionalProperties") is False

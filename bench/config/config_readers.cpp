@@ -55,11 +55,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
   const auto shapes = is_built_in ? std::nullopt : shapes_file(path);
   if (model || shapes) {
     workload.model = path;
-    if (node.find("comm_ratio")) {
-      use_batch_of_ratio(workload);
-    } else if (!shapes) {
-      static_cast<void>(node.at("batch"));
-    }
+    if (node.find("comm_ratio")) use_batch_of_ratio(workload);
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {
       workload.sequence_length = length->as_integer(1, kMaxTokens);

@@ -55,7 +55,8 @@ std::vector<int> ranks_for(const RunRequest& request, const MachineFacts& machin
   const RankChoice asked =
       request.ranks.value_or(emulates_peers ? RankChoice{.numbers = {1}} : RankChoice{});
   if (asked.numbers.size() > 1) {
-    if (is_moved) check_enough_gpus(request, machine, std::ranges::max(asked.numbers));
+    if (request.flags.device == DeviceKind::kCuda)
+      check_enough_gpus(request, machine, std::ranges::max(asked.numbers));
     return asked.numbers;
   }
   const bool takes_all = asked.is_all() || is_moved || request.flags.ranks;

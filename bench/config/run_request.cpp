@@ -259,7 +259,8 @@ RatioRule detail::read_ratio_rule(const Node& root) {
     rule.min_backward_ns = short_time(*node, 30e9, "100ms");
   if (auto node = root.find("min_latency")) {
     if (rule.min_backward_ns == 0)
-      node->fail("only a slowed link gets this latency: add `min_backward`, or leave it out");
+      node->fail(
+          "this latency needs a link that may be slowed: add `min_backward`, or leave it out");
     rule.min_latency_ns = short_time(*node, 0.5e9, "500us");
   }
   if (auto node = root.find("ratio_of"))

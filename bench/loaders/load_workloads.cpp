@@ -72,10 +72,11 @@ void check_times_suit_device(const RunConfig& config, const LoadedWorkload& load
   const bool replays_cpu_times = loaded.workload.measured_on_cpu && !loaded.ratio &&
                                  config.compute.mode == ComputeMode::kTimed;
   if (!replays_cpu_times || !is_gpu(config.device)) return;
-  throw InputError(fmt::format(
-      "{}: the layer times of workload '{}' were measured on a CPU, so they hide more "
-      "communication than a GPU's: export it on a GPU or with --shapes, or add --comm-ratio",
-      config.source.string(), loaded.workload.name));
+  throw InputError(
+      fmt::format("{}: the layer times of workload '{}' were measured on a CPU, so they hide more "
+                  "communication than a GPU's: export it on a GPU or with --shapes, or give `run` "
+                  "a --comm-ratio",
+                  config.source.string(), loaded.workload.name));
 }
 
 // The `arithmetic` becomes part of the name of a workload, so real GEMMs must not measure it in

@@ -44,7 +44,7 @@ void check_gemm_memory(const GemmPlan& plan, Bytes gradients, int ranks, Bytes a
   const std::string advice =
       gradients > available / ranks
           ? fmt::format("use a smaller model{}, or `mergewise simulate`", fewer)
-          : fmt::format("use a smaller batch{}, or compute mode timed", fewer);
+          : fmt::format("use a smaller batch (--batch){}, or compute mode timed", fewer);
   if (plan.forward.empty()) {
     throw BackendError(fmt::format(
         "the gradients and their buffers need {} of memory for {}, but {} are available {}; {}",

@@ -21,7 +21,7 @@ GemmCall make_gemm_call(const LayerWork& work, const Gemm& gemm, std::int64_t mi
   if (std::max({gemm.m, gemm.n, gemm.k, gemm.count}) > kLargest) {
     throw UnsupportedError(
         fmt::format("layer {}: {} x {} x {}, its GEMM, done {} times, is beyond what BLAS can "
-                    "take (2^31 - 1 of each); use a smaller batch, or compute mode timed",
+                    "take (2^31 - 1 of each); use a smaller batch (--batch), or compute mode timed",
                     work.layer, gemm.m, gemm.n, gemm.k, gemm.count));
   }
   GemmCall call;

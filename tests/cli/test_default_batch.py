@@ -49,6 +49,12 @@ def test_a_gpu_gets_64_samples_or_4096_tokens(program: Any, model: str, batch: i
     assert batches_of_run(program, "--model", *words, "--device", "cuda", "--ranks", 2) == {batch}
 
 
+def test_a_workload_with_an_input_size_needs_no_batch(program: Any) -> None:
+    job = {"name": "job", "workloads": [{"model": "gpt2", "sequence_length": 128}], "strategies": ["ddp"]}
+    Path("job.yaml").write_text(json.dumps(job))
+    assert batches_of_run(program, "job.yaml") == {32}
+
+
 @pytest.mark.parametrize(
     ("flags", "keys", "batch"),
     [

@@ -81,6 +81,7 @@ TEST(ResolveConfig, AMoveToGpusKeepsAListOfRanksThatFits) {
   EXPECT_THAT(resolved("ranks: [2, 8]\n", {}, kToGpus).ranks, ElementsAre(2, 8));
   EXPECT_THAT([] { (void)resolved("ranks: [2, 8]\n", kFourGpus, kToGpus); },
               ThrowsMessage<InputError>(HasSubstr("8 ranks, but this host has 4 GPUs")));
+  EXPECT_THROW((void)resolved("device: cuda\nranks: [2, 8]\n", kFourGpus, kToGpus), InputError);
 }
 
 TEST(ResolveConfig, OnlyASingleGpuKeepsAnEmulatedLink) {

@@ -125,7 +125,6 @@ INSTANTIATE_TEST_SUITE_P(
               "2:21",
               {"unknown model 'resnet5', did you mean 'resnet50'?",
                "Valid: resnet50, vgg16, bert_base"}},
-        Wrong{"NoBatch", workloads("[{model: vgg16}]"), "2:13", {"the key 'batch' is missing"}},
         Wrong{"BatchZero",
               workloads("[{model: vgg16, batch: 0}]"),
               "2:35",
