@@ -95,11 +95,11 @@ def test_a_command_of_that_name_replaces_the_strategy(program, make_config):
         assert own["plan"]["groups"] == ends and "needs" not in own
 
 
-def test_a_command_with_a_norm_is_skipped_without_its_costs_or_with_a_compressor(program, make_config):
+def test_a_command_with_a_norm_is_skipped_only_with_a_compressor(program, make_config):
     config = make_config(strategies=["ddp"], compressors=["none", "fp16"], iterations=FEW)
     cases = program.json("run", config, *printing(plan_with_norm([1, 3], [0])), "--json")["cases"]
-    assert [case["status"] for case in cases] == ["ok", "skipped", "ok", "skipped"]
-    assert "costs of reduce_scatter" in cases[1]["reason"] and "uncompressed" in cases[3]["reason"]
+    assert [case["status"] for case in cases] == ["ok", "ok", "ok", "skipped"]
+    assert "uncompressed" in cases[3]["reason"]
 
 
 def test_the_advice_names_it_only_where_it_defers(program):

@@ -103,7 +103,7 @@ KINDS = {
     "kLoweredClocks": Kind(
         flag(
             "throttled",
-            clocks={"sm_mhz": [900, 900], "memory_mhz": [900, 900], "throttled_by": ["sw_power_cap"], "readings": 1},
+            clocks={"sm_mhz": 900, "memory_mhz": 900, "throttled_by": ["sw_power_cap"], "readings": 1},
         ),
         "clocks were lowered",
         "GPU throttled",
