@@ -15,6 +15,8 @@ namespace {
 
 using ConfigNotes = std::vector<std::string>;
 
+void copy_shared_keys(const RunKeys& from, RunKeys& to) { to = from; }
+
 bool runs_on_gpus(const RunRequest& request) { return is_gpu(device_of(request)); }
 
 // Returns the number of ranks of a run that takes all there are.
@@ -183,7 +185,7 @@ ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& mac
   check_collective(request);
   ConfigNotes notes;
   RunConfig config;
-  static_cast<RunKeys&>(config) = request;
+  copy_shared_keys(request, config);
   config.device = device_of(request);
   const bool is_moved = is_moved_to_gpus(request, machine, notes);
   config.ranks = ranks_for(request, machine, is_moved, notes);
@@ -214,7 +216,7 @@ RunConfig on_several_hosts(RunConfig config) {
 
 RunRequest request_to_repeat(const RunConfig& config) {
   RunRequest request;
-  static_cast<RunKeys&>(request) = config;
+  copy_shared_keys(config, request);
   request.compressors = config.compressors;
   request.grad_dtype = config.grad_dtype;
   request.device = config.device;

@@ -4,6 +4,7 @@
 import re
 from collections.abc import Mapping
 from functools import cache
+from typing import Any
 
 # These are the words of names_a_secret() in bench/result/environment.cpp.
 _NAME = r"[A-Z]+_(?:\w*_)?(?i:KEY|APIKEY|SECRET|TOKEN|PASSWORD|PASSWD|CREDENTIALS?)(?:_\w*)?"
@@ -25,7 +26,7 @@ def without_secrets(settings: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def environment_without_secrets(environment: Mapping[str, object]) -> dict[str, object]:
+def environment_without_secrets(environment: Mapping[str, Any]) -> dict[str, Any]:
     settings = environment.get("settings")
     if not isinstance(settings, dict):
         return dict(environment)
