@@ -81,10 +81,10 @@ def test_one_rank_without_a_link_has_nothing_to_sweep(machine):
 
 
 def test_resuming_keeps_what_only_gpus_record(machine):
-    keys = {"ranks": [2], "graphs": True, "activity": True, "nccl_sweep": [{"max_ctas": 2}]}
+    keys = {"ranks": [2], "graphs": True, "nccl_sweep": [{"max_ctas": 2}]}
     machine.run(**keys)
     before = machine.result()
-    assert all(case["launches"] and case["account"] and case["sweep"] for case in before["cases"])
+    assert all(case["launches"] and case["sweep"] for case in before["cases"])
     machine.run("--resume", **keys)
     after = machine.result()
     assert after.pop("resumed") and after == before

@@ -105,6 +105,20 @@ TEST(Upgrade, CountsCommunicationDuringCompressionAsHidden) {
   EXPECT_EQ(parts.exposed_ns, 20);
 }
 
+// No stored result has these keys, and the emulated GPUs have no CUPTI.
+TEST(ReadResult, ReturnsWhatOnlyRealGpusRecord) {
+  const json recorded = json::parse(R"({"launches": {"graph_ns": 1, "pieces_ns": 2},
+    "account": {"tax_ns": 3, "objection": "they differ",
+      "device": {"iteration_ns": 9, "compute_ns": 6, "busy_ns": 5, "exposed_ns": 1, "hidden_ns": 4},
+      "events": {"iteration_ns": 8, "compute_ns": 7, "busy_ns": 4, "exposed_ns": 3, "hidden_ns": 1}},
+    "clocks": {"sm_mhz": 900, "max_sm_mhz": 1590, "memory_mhz": null, "power_limit_w": 70.5,
+      "throttled_by": ["sw_power_cap"], "readings": 2}})");
+  json document = first_release();
+  document["cases"][0].update(recorded);
+  const json again = to_json(result_from(document))["cases"][0];
+  for (const auto& [key, value] : recorded.items()) EXPECT_EQ(again.at(key), value) << key;
+}
+
 TEST(ReadResult, KeepsAFlagThatOnlyAnotherBuildKnows) {
   json document = first_release();
   document["cases"][0]["flags"] = {"of_tomorrow", "drift"};
