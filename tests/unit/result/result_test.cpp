@@ -210,6 +210,7 @@ TEST(Result, CompressionCountsCopiesThatPassBy) {
 TEST(Result, CompressionIsNullWhereNothingWasMeasured) {
   Result result = sample_result();
   result.cases[0].timed.compression->message_bytes.reset();
+  result.cases[0].timed.compression->sent_bytes.reset();
   result.cases[0].timed.compression->nans.reset();
   result.cases[0].timed.compression->error.reset();
   const json one = to_json(result)["cases"][0]["compression"];
