@@ -122,7 +122,7 @@ def test_the_config_schema_accepts_its_own_examples() -> None:
     least = {"name": "least", "workloads": [{"file": "mine.yaml"}], "strategies": "all"}
     for example in examples:
         validator("config").validate({**least, **yaml.safe_load(json.loads(example))})
-    assert not validator("config").is_valid({**least, "workloads": [{"model": "resnet50"}]})
+    assert not validator("config").is_valid({**least, "workloads": [{"model": "resnet50", "batch": 0}]})
     assert not validator("config").is_valid({**least, "workloads": [{"file": "mine.yaml", "profile": "mine.json"}]})
     validator("config").validate({**least, "workloads": ["resnet50"], "iterations": 20})
 
