@@ -238,7 +238,7 @@ def test_a_profile_of_half_elements_cannot_be_replayed(program, tmp_path, make_c
 @pytest.mark.parametrize(("changes", "says"), [
     ({"strategies": ["mg_wfpb"]}, "mg_wfbp"),
     ({"ranks": [0]}, "0"),
-    ({"workloads": [{"model": "resnet50", "batch": 0}]}, "batch"),
+    ({"workloads": [{"model": "resnet50", "batch": 0}]}, "from 1 to 1048576"),
     ({"workloads": [{"file": "absent.yaml"}]}, "absent.yaml"),
     ({"collective": "nccl"}, "gloo"),
     ({"extra": 1}, "extra"),
