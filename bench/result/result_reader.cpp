@@ -101,7 +101,7 @@ json read_result_document(const std::filesystem::path& file) {
   check_depth(text);
   json document;
   try {
-    document = json::parse(text.data(), text.data() + text.size());
+    document = json::parse(text);
   } catch (const json::exception& error) {
     throw InputError(excerpt(error.what(), 200));
   }
