@@ -59,7 +59,7 @@ def test_packed_fills_one_node_and_is_flagged(sandbox: Sandbox, folder: Path) ->
 
 
 def test_a_batch_job_without_srun_is_told_the_line(sandbox: Sandbox, folder: Path) -> None:
-    done = sandbox.run("sbatch -N2 -n2 -o log --wrap 'mergewise run bench.yaml'", folder)
+    done = sandbox.run("sbatch --wait -N2 -n2 -o log --wrap 'mergewise run bench.yaml'", folder)
     assert done.returncode == 2, done.stderr
     assert (folder / "log").read_text().count("write: srun mergewise run bench.yaml\n") == 1
     assert not list(folder.rglob("result.json"))
