@@ -25,15 +25,15 @@ std::size_t tester_of(std::size_t rank, const std::vector<std::string>& hosts) {
   return rank;
 }
 
+std::string offers_key(std::size_t rank) { return "offers/" + std::to_string(rank); }
+
 // Probes the offers of the ranks that this rank tests.
-Probes try_offers(const ControlPlane& control, const std::vector<Offers>& all, Nanoseconds limit) {
+Probes try_offers(ControlPlane& control, Nanoseconds limit) {
   std::map<std::size_t, std::list<TcpProbe>> probes;
-  for (std::size_t rank = 0; rank < all.size(); ++rank) {
-    const Offers& its = all[rank];
-    if (its.offers.size() < 2 ||
-        tester_of(rank, control.hosts()) != static_cast<std::size_t>(control.rank())) {
-      continue;
-    }
+  for (std::size_t rank = 0; rank < control.hosts().size(); ++rank) {
+    if (tester_of(rank, control.hosts()) != static_cast<std::size_t>(control.rank())) continue;
+    const Offers its = Offers::decode(control.get(offers_key(rank)));
+    if (its.offers.size() < 2) continue;
     for (std::size_t i = 0; i < its.offers.size(); ++i)
       probes[rank].emplace_back(resolve(its.offers[i].address, its.ports[i]).front());
   }
@@ -56,6 +56,28 @@ Probes try_offers(const ControlPlane& control, const std::vector<Offers>& all, N
   return found;
 }
 
+// Returns the chosen address of each rank, encoded. `found` has the encoded Probes of each rank.
+std::string choose_addresses(const std::vector<Offers>& all,
+                             const std::vector<std::string>& found) {
+  std::vector<std::vector<Offer>> offers;
+  for (const Offers& its : all) offers.push_back(its.offers);
+  for (const std::string& bytes : found) {
+    const Probes probes = Probes::decode(bytes, all);
+    for (const auto& [rank, marks] : probes.marks) {
+      std::vector<Offer> reached;
+      for (std::size_t i = 0; i < marks.size(); ++i) {
+        if (marks[i] == '+') reached.push_back(all[rank].offers[i]);
+      }
+      if (!reached.empty()) offers[rank] = reached;
+    }
+  }
+  const auto chosen = choose_offers(offers);
+  Writer addresses;
+  for (std::size_t rank = 0; rank < offers.size(); ++rank)
+    addresses.text(offers[rank][chosen[rank]].address);
+  return addresses.take();
+}
+
 }  // namespace
 
 std::string agree_on_addresses(ControlPlane& control, const std::vector<LocalAddress>& own,
@@ -73,24 +95,17 @@ std::string agree_on_addresses(ControlPlane& control, const std::vector<LocalAdd
     mine.offers.push_back({one.endpoint.host(), static_cast<int>(bits), one.entry});
     mine.ports.push_back(listener ? local_endpoint(listener.get()).port() : 0);
   }
+  control.set(offers_key(static_cast<std::size_t>(control.rank())), mine.encode());
   std::vector<Offers> all;
-  for (const std::string& bytes : control.all_gather(mine.encode()))
+  for (const std::string& bytes : control.gather(mine.encode()))
     all.push_back(Offers::decode(bytes));
-  std::vector<std::vector<Offer>> offers;
-  for (const Offers& its : all) offers.push_back(its.offers);
   const Nanoseconds limit = std::min(timeout_ns / 4, kMaxProbeWait);
-  for (const std::string& bytes : control.all_gather(try_offers(control, all, limit).encode())) {
-    const Probes probes = Probes::decode(bytes, all);
-    for (const auto& [rank, marks] : probes.marks) {
-      std::vector<Offer> reached;
-      for (std::size_t i = 0; i < marks.size(); ++i) {
-        if (marks[i] == '+') reached.push_back(all[rank].offers[i]);
-      }
-      if (!reached.empty()) offers[rank] = reached;
-    }
-  }
-  const auto rank = static_cast<std::size_t>(control.rank());
-  return offers[rank][choose_offers(offers)[rank]].address;
+  const std::string addresses =
+      control.combine(try_offers(control, limit).encode(),
+                      [&](const auto& found) { return choose_addresses(all, found); });
+  Reader reader(addresses);
+  for (int rank = 0; rank < control.rank(); ++rank) reader.text();
+  return reader.text();
 }
 
 }  // namespace mergewise::detail

@@ -43,7 +43,8 @@ std::optional<Message> Inbox::next(std::size_t limit) {
   taken_ += kHeader + length;
   if (taken_ == bytes_.size()) {
     clear();
-  } else if (taken_ > (1U << 20)) {
+  } else if (taken_ > (1U << 20) && taken_ > bytes_.size() / 2) {
+    // Waiting for half keeps the copying linear when many large messages have arrived.
     bytes_.erase(0, taken_);
     taken_ = 0;
   }

@@ -27,6 +27,7 @@ class LocalControlPlane : public ControlPlane {
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
 
   void barrier() override {}
+  std::vector<std::string> gather(std::string_view mine) override { return all_gather(mine); }
   std::vector<std::string> all_gather(std::string_view mine) override {
     return {std::string(mine)};
   }
@@ -49,6 +50,11 @@ class LocalControlPlane : public ControlPlane {
 };
 
 }  // namespace
+
+std::string ControlPlane::combine(std::string_view mine, const Combiner& on_rank0) {
+  std::vector<std::string> all = gather(mine);
+  return broadcast(rank() == 0 ? on_rank0(std::move(all)) : "");
+}
 
 std::string ControlPlane::numbered(const std::string& prefix) {
   return fmt::format("{}/{}", prefix, numbers_[prefix]++);

@@ -29,9 +29,9 @@ struct ClockSample {
 
 /// The connections form a star around rank 0. A single rank needs no connection. A background
 /// thread sends heartbeats and receives messages.
-/// One thread of every rank makes the collective calls (barrier, all_gather, broadcast), in the
-/// same order on all ranks. If a rank fails before or during such a call, the call throws
-/// BackendError with the failure message.
+/// One thread of every rank makes the collective calls (barrier, gather, all_gather, broadcast), in
+/// the same order on all ranks. None returns before all ranks have made it. If a rank fails before
+/// or during such a call, the call throws BackendError with the failure message.
 class ControlPlane {
  public:
   /// The background thread calls this once when a rank dies, stalls, reports a failure or makes a
@@ -61,10 +61,18 @@ class ControlPlane {
   [[nodiscard]] virtual const std::vector<std::string>& hosts() const = 0;
 
   virtual void barrier() = 0;
-  /// Returns the bytes of all ranks, in rank order.
+  /// Returns the bytes of all ranks in rank order on rank 0, and an empty vector on the others.
+  virtual std::vector<std::string> gather(std::string_view mine) = 0;
+  /// Returns the bytes of all ranks, in rank order. Rank 0 sends them once for each pair of ranks,
+  /// so use gather() or combine() for more than a few values, and for frequent calls.
   virtual std::vector<std::string> all_gather(std::string_view mine) = 0;
   /// Returns the bytes that rank 0 passed.
   virtual std::string broadcast(std::string_view mine) = 0;
+
+  /// Gets the bytes of all ranks, in rank order.
+  using Combiner = std::function<std::string(std::vector<std::string> all)>;
+  /// Gathers, calls `on_rank0` there alone, and returns its result on every rank.
+  [[nodiscard]] std::string combine(std::string_view mine, const Combiner& on_rank0);
 
   /// These access a key-value store on rank 0, which the backends use for their own rendezvous.
   /// get() blocks until the key is set, and throws BackendError after the timeout.

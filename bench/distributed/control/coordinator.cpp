@@ -180,16 +180,20 @@ void Coordinator::answer_calls() {
   for (const Member& member : members_) {
     if (!member.call) return;
   }
+  const CallKind kind = members_[0].call->kind;
+  const std::int64_t id_of_rank0 = members_[0].call->id;
   std::string body;
-  if (members_[0].call->kind == CallKind::kBroadcast) body = members_[0].call->body;
-  if (members_[0].call->kind == CallKind::kAllGather) {
+  if (kind == CallKind::kBroadcast) body = members_[0].call->body;
+  if (kind == CallKind::kAllGather) {
     Writer all;
     for (const Member& member : members_) all.text(member.call->body);
     body = all.take();
   }
   for (int rank = 0; rank < static_cast<int>(members_.size()); ++rank) {
     Member& member = members_[static_cast<std::size_t>(rank)];
-    reply(rank, member.call->id, false, body);
+    const bool gathers = kind == CallKind::kGather;
+    if (gathers) reply(0, id_of_rank0 + rank, false, std::move(member.call->body));
+    if (!gathers || rank != 0) reply(rank, member.call->id, false, body);
     member.call.reset();
   }
   calls_since_.reset();

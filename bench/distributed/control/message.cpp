@@ -228,6 +228,8 @@ std::string_view to_string(CallKind kind) {
       return "an all-gather of the control plane";
     case CallKind::kBroadcast:
       return "a broadcast of the control plane";
+    case CallKind::kGather:
+      return "a gather of the control plane";
   }
   return "an unknown call";
 }

@@ -77,7 +77,7 @@ struct HostInfo {
 [[nodiscard]] HostInfo this_host();
 
 struct Hello {
-  static constexpr std::int64_t kProtocol = 5;
+  static constexpr std::int64_t kProtocol = 6;
   std::int64_t protocol = kProtocol;
   std::string token;     ///< from the rendezvous file; empty for TCP
   std::string instance;  ///< random id; distinguishes a retry from a duplicate process
@@ -122,10 +122,12 @@ struct Status {
   [[nodiscard]] static Status decode(std::string_view bytes);
 };
 
-enum class CallKind : std::int64_t { kBarrier = 0, kAllGather, kBroadcast };
+enum class CallKind : std::int64_t { kBarrier = 0, kAllGather, kBroadcast, kGather };
 [[nodiscard]] std::string_view to_string(CallKind kind);
 
 struct Call {
+  /// Rank 0 gets one Reply for each rank in a gather, with the ids from this one on, because all
+  /// parts together may exceed the size of a message.
   std::int64_t id = 0;
   std::int64_t sequence = 0;  ///< counts this rank's collectives from 0
   CallKind kind = CallKind::kBarrier;

@@ -86,6 +86,12 @@ int PlacedRanks::chosen_on_this_machine() const {
                                         [&](int rank) { return machines_[rank] == mine; }));
 }
 
+std::vector<std::string> PlacedRanks::gather(std::string_view mine) {
+  std::vector<std::string> all = all_.gather(mine);
+  if (rank_ != 0) return {};
+  return reordered(std::move(all));
+}
+
 std::vector<std::string> PlacedRanks::all_gather(std::string_view mine) {
   return reordered(all_.all_gather(mine));
 }

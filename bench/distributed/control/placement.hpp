@@ -50,6 +50,7 @@ class PlacedRanks : public ControlPlane {
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
 
   void barrier() override { all_.barrier(); }
+  std::vector<std::string> gather(std::string_view mine) override;
   std::vector<std::string> all_gather(std::string_view mine) override;
   std::string broadcast(std::string_view mine) override { return all_.broadcast(mine); }
   void set(const std::string& key, std::string_view value) override { all_.set(key, value); }

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 namespace mergewise::detail {
 namespace {
@@ -172,26 +173,43 @@ StarControlPlane::Answer StarControlPlane::await(std::int64_t id) {
       "rank 0 left before rank {} was done: look at rank 0's own output for the reason", rank_));
 }
 
-std::int64_t StarControlPlane::new_id() {
+std::int64_t StarControlPlane::new_id(int count) {
   const std::lock_guard lock(mutex_);
-  return next_id_++;
+  return std::exchange(next_id_, next_id_ + count);
 }
 
-std::string StarControlPlane::exchange(CallKind kind, std::string_view body) {
-  const std::size_t limit = Channel::kLimit / static_cast<std::size_t>(size_) - 64;
+std::int64_t StarControlPlane::enter(CallKind kind, std::string_view body, int replies) {
+  // Rank 0 sends the body of any other call to every rank.
+  const int copies = kind == CallKind::kGather ? 1 : size_;
+  const std::size_t limit = Channel::kLimit / static_cast<std::size_t>(copies) - 64;
   if (body.size() > limit) {
     throw BackendError(fmt::format("{} bytes are too many for {} between {} ranks (limit {})",
                                    body.size(), to_string(kind), size_, limit));
   }
-  const Call call{new_id(), next_sequence_++, kind, std::string(body)};
+  const Call call{new_id(replies), next_sequence_++, kind, std::string(body)};
   send(MessageKind::kCall, call.encode());
-  return await(call.id).reply.body;
+  return call.id;
+}
+
+std::string StarControlPlane::exchange(CallKind kind, std::string_view body) {
+  return await(enter(kind, body)).reply.body;
 }
 
 void StarControlPlane::barrier() { exchange(CallKind::kBarrier, {}); }
 
 std::string StarControlPlane::broadcast(std::string_view mine) {
   return exchange(CallKind::kBroadcast, rank_ == 0 ? mine : std::string_view{});
+}
+
+std::vector<std::string> StarControlPlane::gather(std::string_view mine) {
+  if (rank_ != 0) {
+    exchange(CallKind::kGather, mine);
+    return {};
+  }
+  const std::int64_t first = enter(CallKind::kGather, mine, size_);
+  std::vector<std::string> parts;
+  for (int rank = 0; rank < size_; ++rank) parts.push_back(await(first + rank).reply.body);
+  return parts;
 }
 
 std::vector<std::string> StarControlPlane::all_gather(std::string_view mine) {

@@ -42,6 +42,7 @@ class StarControlPlane : public ControlPlane {
   void set_local_address(std::string address) { address_ = std::move(address); }
 
   void barrier() override;
+  std::vector<std::string> gather(std::string_view mine) override;
   std::vector<std::string> all_gather(std::string_view mine) override;
   std::string broadcast(std::string_view mine) override;
   void set(const std::string& key, std::string_view value) override;
@@ -71,9 +72,12 @@ class StarControlPlane : public ControlPlane {
   [[nodiscard]] Status status() const { return {phase_.read(), bucket_.load()}; }
 
   /// These run on the caller's thread.
-  std::int64_t new_id();
+  /// Returns the first of `count` successive ids.
+  std::int64_t new_id(int count = 1);
   Answer await(std::int64_t id);
   void send(MessageKind kind, std::string_view body);
+  /// Enters a collective, and returns the id of the first of its replies.
+  std::int64_t enter(CallKind kind, std::string_view body, int replies = 1);
   std::string exchange(CallKind kind, std::string_view body);
 
   const int rank_;

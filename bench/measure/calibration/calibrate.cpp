@@ -62,6 +62,22 @@ MeasuredCosts calibrate_all_to_all(ControlPlane& control, Device& device,
   return detail::Calibrator(control, settings, device, *stream, operation).run();
 }
 
+// Averages vectors of doubles over the ranks that have one.
+std::string elementwise_mean(const std::vector<std::string>& all) {
+  std::vector<double> sum;
+  double ranks = 0;
+  for (const std::string& bytes : all) {
+    const auto values = from_bytes<double>(bytes);
+    if (values.empty()) continue;
+    sum.resize(values.size(), 0.0);
+    for (std::size_t i = 0; i < values.size(); ++i) sum[i] += values[i];
+    ranks += 1;
+  }
+  MERGEWISE_CHECK(ranks > 0, "somebody measured");
+  for (double& value : sum) value /= ranks;
+  return to_bytes(sum);
+}
+
 }  // namespace
 
 const std::vector<std::string>& cost_variant_names() {
@@ -163,23 +179,13 @@ Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer, i
     const double layers = std::accumulate(mine.begin() + 2, mine.end(), 0.0);
     for (double& time : std::span(mine).subspan(2)) time *= layers > 0 ? pass / layers : 1;
   }
-  std::vector<double> sum;
-  double ranks = 0;
-  for (const std::string& bytes : control.all_gather(to_bytes(mine))) {
-    const auto values = from_bytes<double>(bytes);
-    if (values.empty()) continue;
-    sum.resize(values.size(), 0.0);
-    for (std::size_t i = 0; i < values.size(); ++i) sum[i] += values[i];
-    ranks += 1;
-  }
-  MERGEWISE_CHECK(ranks > 0, "somebody measured");
+  const auto means = from_bytes<double>(control.combine(to_bytes(mine), elementwise_mean));
   Replayer::LayerTimes times;
-  for (double& value : sum) value /= ranks;
-  const auto steps_begin = sum.begin() + 2;
-  const auto steps_end = steps_begin + static_cast<std::ptrdiff_t>(sum[0]);
-  times.forward_ns = sum[1];
+  const auto steps_begin = means.begin() + 2;
+  const auto steps_end = steps_begin + static_cast<std::ptrdiff_t>(means[0]);
+  times.forward_ns = means[1];
   times.forward_steps_ns.assign(steps_begin, steps_end);
-  times.backward_ns.assign(steps_end, sum.end());
+  times.backward_ns.assign(steps_end, means.end());
   return times;
 }
 

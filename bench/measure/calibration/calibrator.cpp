@@ -244,19 +244,11 @@ Nanoseconds Calibrator::measure(Bytes bytes, CostVariant variant, int repetition
   const bool late = budget_ > 0 && static_cast<double>(end - started_) > budget_;
   std::vector<double> mine{stop ? 1.0 : 0.0, late ? 1.0 : 0.0, static_cast<double>(end - begin)};
   mine.insert(mine.end(), times.begin(), times.end());
-  std::vector<double> longest;
-  last_wall_ = 0;
-  for (const std::string& bytes_of_rank : control_.all_gather(to_bytes(mine))) {
-    const auto values = from_bytes<double>(bytes_of_rank);
-    stopped_ = stopped_ || values[0] > 0;
-    out_of_time_ = out_of_time_ || values[1] > 0;
-    last_wall_ = std::max(last_wall_, values[2]);
-    longest.resize(std::max(longest.size(), values.size() - 3), 0.0);
-    for (std::size_t i = 3; i < values.size(); ++i) {
-      longest[i - 3] = std::max(longest[i - 3], values[i]);
-    }
-  }
-  return mean(longest);
+  const auto largest = from_bytes<double>(control_.combine(to_bytes(mine), elementwise_max));
+  stopped_ = stopped_ || largest.at(0) > 0;
+  out_of_time_ = out_of_time_ || largest.at(1) > 0;
+  last_wall_ = largest.at(2);
+  return mean(std::vector<double>(largest.begin() + 3, largest.end()));
 }
 
 Nanoseconds Calibrator::time_left() {

@@ -89,19 +89,15 @@ OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
   return sample;
 }
 
-// Runs one iteration, and combines the samples of the ranks that take part.
-OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& model) {
-  std::vector<OverlapSample> mine;
-  if (Replayer* replayer = ranks.replayer()) {
-    mine.push_back(sample_of(replayer->run_with_spans(probe.prepared, 1)[0], probe.plan, model));
-  }
+// A rank that takes no part has no bytes.
+OverlapSample combined_sample(const std::vector<std::string>& all, const MergePlan& plan) {
   OverlapSample sum;
   double count = 0;
   Nanoseconds slowest_passes = 0;  // A step lasts as long as its slowest rank takes.
   // The least counts, because the other ranks' collectives also wait for the slowest rank's
   // gradients.
   Nanoseconds least_queueing = std::numeric_limits<double>::infinity();
-  for (const std::string& bytes : ranks.exchange(to_bytes(mine))) {
+  for (const std::string& bytes : all) {
     for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
       sum.lost_ns += sample.lost_ns;
       sum.overlapped_ns += sample.overlapped_ns;
@@ -111,7 +107,19 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
     }
   }
   return {sum.lost_ns / count, sum.overlapped_ns / count,
-          static_cast<double>(probe.plan.groups.size() - 1), slowest_passes, least_queueing};
+          static_cast<double>(plan.groups.size() - 1), slowest_passes, least_queueing};
+}
+
+// Runs one iteration, and combines the samples of the ranks that take part.
+OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& model) {
+  std::vector<OverlapSample> mine;
+  if (Replayer* replayer = ranks.replayer()) {
+    mine.push_back(sample_of(replayer->run_with_spans(probe.prepared, 1)[0], probe.plan, model));
+  }
+  const std::string combined = ranks.combine(to_bytes(mine), [&](const auto& all) {
+    return to_bytes(std::vector<OverlapSample>{combined_sample(all, probe.plan)});
+  });
+  return from_bytes<OverlapSample>(combined).at(0);
 }
 
 double fitted_slowdown(std::span<const OverlapSample> samples, Nanoseconds overhead) {

@@ -22,6 +22,11 @@ class TwoRankControlPlane final : public ControlPlane {
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
 
   void barrier() override { all_gather({}); }
+  std::vector<std::string> gather(std::string_view mine) override {
+    std::vector<std::string> both = all_gather(mine);
+    if (rank_ != 0) both.clear();
+    return both;
+  }
   std::vector<std::string> all_gather(std::string_view mine) override {
     const std::string key = numbered("gathered") + "/";
     set(key + std::to_string(rank_), mine);

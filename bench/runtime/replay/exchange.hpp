@@ -5,6 +5,7 @@
 
 #include "bench/distributed/control/control_plane.hpp"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -24,6 +25,18 @@ requires std::is_trivially_copyable_v<T>
   std::vector<T> values(bytes.size() / sizeof(T));
   bytes.copy(reinterpret_cast<char*>(values.data()), values.size() * sizeof(T));
   return values;
+}
+
+/// Combines vectors of doubles that are not negative into their elementwise maximum, which is as
+/// long as the longest of them.
+[[nodiscard]] inline std::string elementwise_max(const std::vector<std::string>& all) {
+  std::vector<double> largest;
+  for (const std::string& bytes : all) {
+    const auto values = from_bytes<double>(bytes);
+    largest.resize(std::max(largest.size(), values.size()), 0.0);
+    for (std::size_t i = 0; i < values.size(); ++i) largest[i] = std::max(largest[i], values[i]);
+  }
+  return to_bytes(largest);
 }
 
 /// Returns rank 0's value on every rank, so that all base their decisions on the same value. All

@@ -304,6 +304,37 @@ SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
   return summary;
 }
 
+std::string encode_summary(const SpanSummary& summary) {
+  // A new member of Breakdown does not compile until it is named here.
+  const auto& [labels, iteration, busy, exposed, hidden, observer, clock_error] = summary.breakdown;
+  std::string bytes = to_bytes(std::vector<double>{iteration, busy, exposed, hidden, observer,
+                                                   clock_error, summary.is_typical ? 1.0 : 0.0});
+  for (const auto& [label, time] : labels)
+    bytes += to_bytes(std::vector<double>{time}) + label + '\n';
+  return bytes;
+}
+
+SpanSummary decode_summary(std::string_view bytes) {
+  const auto next_number = [&bytes] {
+    const double number = from_bytes<double>(bytes.substr(0, sizeof(double))).at(0);
+    bytes.remove_prefix(sizeof(double));
+    return number;
+  };
+  SpanSummary summary;
+  auto& [labels, iteration, busy, exposed, hidden, observer, clock_error] = summary.breakdown;
+  for (Nanoseconds* time : {&iteration, &busy, &exposed, &hidden, &observer, &clock_error})
+    *time = next_number();
+  summary.is_typical = next_number() > 0;
+  while (!bytes.empty()) {
+    const Nanoseconds time = next_number();
+    const std::size_t end = bytes.find('\n');
+    MERGEWISE_CHECK(end != std::string_view::npos, "a summary is complete");
+    labels.emplace_back(bytes.substr(0, end), time);
+    bytes.remove_prefix(end + 1);
+  }
+  return summary;
+}
+
 Nanoseconds collectives_time(const std::vector<RankStamps>& ranks) {
   MERGEWISE_CHECK(!ranks.empty() && !ranks[0].iterations.empty(), "there are stamps");
   const std::vector<StampedSpan>& spans = ranks[0].iterations[0].spans;

@@ -62,6 +62,10 @@ struct SpanSummary {
 [[nodiscard]] SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
                                           std::optional<TypicalStep> timed = std::nullopt);
 
+/// These serialize what the other ranks get of rank 0's summary: `breakdown` and `is_typical`.
+[[nodiscard]] std::string encode_summary(const SpanSummary& summary);
+[[nodiscard]] SpanSummary decode_summary(std::string_view bytes);
+
 /// Returns the sum of an iteration's collectives, without the time that a rank waits for another.
 /// The last rank to arrive does not wait, and a disturbance only adds time. So each collective
 /// counts with its shortest duration on any rank and in any iteration, which needs no common clock.

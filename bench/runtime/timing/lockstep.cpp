@@ -11,6 +11,52 @@
 #include <utility>
 
 namespace mergewise {
+namespace {
+
+// Returns each iteration's maximum over the ranks that took part, and then the block's balance.
+std::vector<double> longest_and_balance(const std::vector<std::string>& all, int iterations) {
+  std::vector<double> longest(static_cast<std::size_t>(iterations), 0.0);
+  double sum = 0;
+  double ranks = 0;
+  for (const std::string& bytes : all) {
+    const auto values = from_bytes<double>(bytes);
+    sum = std::accumulate(values.begin(), values.end(), sum);
+    ranks += values.empty() ? 0 : 1;
+    MERGEWISE_CHECK(values.empty() || values.size() == longest.size(),
+                    "all ranks run as many iterations");
+    for (std::size_t i = 0; i < values.size(); ++i) longest[i] = std::max(longest[i], values[i]);
+  }
+  const double slowest = std::accumulate(longest.begin(), longest.end(), 0.0);
+  longest.push_back(slowest > 0 ? sum / ranks / slowest : 1);
+  return longest;
+}
+
+std::string encode_verified(const Lockstep::Verified& verified) {
+  return to_bytes(std::vector<double>{verified.time_ns}) + verified.failure;
+}
+
+Lockstep::Verified decode_verified(const std::string& bytes) {
+  return {.time_ns = from_bytes<double>(bytes).at(0), .failure = bytes.substr(sizeof(double))};
+}
+
+// Returns the error for the first hash that differs from rank 0's, or "".
+std::string hash_mismatch(const std::vector<std::string>& all,
+                          const std::vector<std::string>& labels) {
+  const auto first = from_bytes<std::uint64_t>(all[0]);
+  for (std::size_t rank = 1; rank < all.size(); ++rank) {
+    const auto theirs = from_bytes<std::uint64_t>(all[rank]);
+    for (std::size_t i = 0; i < first.size(); ++i) {
+      if (i < theirs.size() && theirs[i] == first[i]) continue;
+      return fmt::format(
+          "rank {} has another plan for '{}' than rank 0 (hashes differ): all ranks "
+          "need the same program and the same config",
+          rank, labels[i]);
+    }
+  }
+  return "";
+}
+
+}  // namespace
 
 Lockstep::Lockstep(ControlPlane& control, Replayer* replayer, const BlockSchedule& schedule,
                    std::function<bool()> stop_requested)
@@ -32,17 +78,28 @@ int Lockstep::block_of(Nanoseconds iteration, Nanoseconds max_ns) const {
   return std::clamp(fitting, std::min(2, schedule_.block), schedule_.block);
 }
 
-std::vector<std::string> Lockstep::exchange(const std::string& mine) {
-  const bool stop = stop_requested_ && stop_requested_();
-  auto all = control_.all_gather(to_bytes(std::vector<double>{stop ? 1.0 : 0.0, left()}) + mine);
-  constexpr std::size_t kHeader = 2 * sizeof(double);
-  for (std::size_t rank = 0; rank < all.size(); ++rank) {
-    const auto header = from_bytes<double>(all[rank].substr(0, kHeader));
-    if (header[0] > 0) interrupted_ = true;
-    if (rank == 0) remaining_ = header[1];
-    all[rank].erase(0, kHeader);
-  }
-  return all;
+std::string Lockstep::combine(const std::string& mine, const ControlPlane::Combiner& on_rank0) {
+  struct Header {
+    double stop = 0;  // 1 asks to stop
+    Nanoseconds left_ns = 0;
+  };
+  const auto take_header = [](std::string& bytes) {
+    const Header header = from_bytes<Header>(bytes.substr(0, sizeof(Header))).at(0);
+    bytes.erase(0, sizeof(Header));
+    return header;
+  };
+  const Header own{.stop = stop_requested_ && stop_requested_() ? 1.0 : 0.0, .left_ns = left()};
+  std::string result =
+      control_.combine(to_bytes(std::vector{own}) + mine, [&](std::vector<std::string> all) {
+        Header agreed = take_header(all[0]);
+        for (std::size_t rank = 1; rank < all.size(); ++rank)
+          agreed.stop = std::max(agreed.stop, take_header(all[rank]).stop);
+        return to_bytes(std::vector{agreed}) + on_rank0(std::move(all));
+      });
+  const Header agreed = take_header(result);
+  if (agreed.stop > 0) interrupted_ = true;
+  remaining_ = agreed.left_ns;
+  return result;
 }
 
 std::vector<Nanoseconds> Lockstep::run_block(PreparedPlan& plan, int iterations) {
@@ -55,46 +112,33 @@ std::vector<Nanoseconds> Lockstep::run_block(PreparedPlan& plan, int iterations)
       mine.push_back(static_cast<double>(stamps_[i] - stamps_[i - 1]));
     }
   }
-  std::vector<Nanoseconds> longest(static_cast<std::size_t>(iterations), 0.0);
-  double sum = 0;
-  double ranks = 0;
-  for (const std::string& bytes : exchange(to_bytes(mine))) {
-    const auto values = from_bytes<double>(bytes);
-    sum = std::accumulate(values.begin(), values.end(), sum);
-    ranks += values.empty() ? 0 : 1;
-    MERGEWISE_CHECK(values.empty() || values.size() == longest.size(),
-                    "all ranks run as many iterations");
-    for (std::size_t i = 0; i < values.size(); ++i) longest[i] = std::max(longest[i], values[i]);
-  }
-  const double slowest = std::accumulate(longest.begin(), longest.end(), 0.0);
-  balance_ = slowest > 0 ? sum / ranks / slowest : 1;
+  auto longest = from_bytes<double>(combine(to_bytes(mine), [iterations](const auto& all) {
+    return to_bytes(longest_and_balance(all, iterations));
+  }));
+  balance_ = longest.back();
+  longest.pop_back();
   return longest;
 }
 
 Lockstep::Verified Lockstep::verify(PreparedPlan& plan) {
   control_.barrier();
-  Nanoseconds time = 0;
-  std::string failure;
+  Verified mine;
   if (replayer_ != nullptr) {
     try {
-      time = replayer_->verify_only(plan);
+      mine.time_ns = replayer_->verify_only(plan);
     } catch (const VerificationError& error) {
-      failure = error.what();
+      mine.failure = error.what();
     }
   }
-  const std::vector<double> numbers{time, failure.empty() ? 0.0 : 1.0};
-  const std::size_t size = numbers.size() * sizeof(double);
-  Verified result;
-  bool failed = false;
-  for (const std::string& bytes : exchange(to_bytes(numbers) + failure)) {
-    const auto theirs = from_bytes<double>(bytes.substr(0, size));
-    result.time_ns = std::max(result.time_ns, theirs[0]);
-    if (theirs[1] > 0 && !failed) {
-      failed = true;
-      result.failure = bytes.substr(size);
+  return decode_verified(combine(encode_verified(mine), [](const std::vector<std::string>& all) {
+    Verified result;
+    for (const std::string& bytes : all) {
+      const Verified theirs = decode_verified(bytes);
+      result.time_ns = std::max(result.time_ns, theirs.time_ns);
+      if (result.failure.empty()) result.failure = theirs.failure;
     }
-  }
-  return result;
+    return encode_verified(result);
+  }));
 }
 
 // Verification runs a compressor's real kernels, so its time is no estimate of a step that
@@ -106,18 +150,9 @@ Nanoseconds Lockstep::step_time(PreparedPlan& plan, const Verified& verified) {
 
 void Lockstep::compare_hashes(const std::vector<std::uint64_t>& hashes,
                               const std::vector<std::string>& labels) {
-  const auto all = control_.all_gather(to_bytes(hashes));
-  const auto first = from_bytes<std::uint64_t>(all[0]);
-  for (std::size_t rank = 1; rank < all.size(); ++rank) {
-    const auto theirs = from_bytes<std::uint64_t>(all[rank]);
-    for (std::size_t i = 0; i < first.size(); ++i) {
-      if (i < theirs.size() && theirs[i] == first[i]) continue;
-      throw VerificationError(
-          fmt::format("rank {} has another plan for '{}' than rank 0 (hashes differ): all ranks "
-                      "need the same program and the same config",
-                      rank, labels[i]));
-    }
-  }
+  const std::string mismatch = control_.combine(
+      to_bytes(hashes), [&](const auto& all) { return hash_mismatch(all, labels); });
+  if (!mismatch.empty()) throw VerificationError(mismatch);
 }
 
 }  // namespace mergewise

@@ -29,8 +29,10 @@ class Lockstep {
   Lockstep(ControlPlane& control, Replayer* replayer, const BlockSchedule& schedule,
            std::function<bool()> stop_requested);
 
-  /// All-gathers `mine`. It also exchanges the stop requests and rank 0's remaining budget.
-  [[nodiscard]] std::vector<std::string> exchange(const std::string& mine);
+  /// Works as ControlPlane::combine(), and also shares the stop requests and rank 0's remaining
+  /// budget.
+  [[nodiscard]] std::string combine(const std::string& mine,
+                                    const ControlPlane::Combiner& on_rank0);
   /// Runs a block after a barrier, and returns each iteration's maximum time over the ranks.
   [[nodiscard]] std::vector<Nanoseconds> run_block(PreparedPlan& plan, int iterations);
   /// Returns the mean time of a rank in the latest block, divided by the time that was returned.
@@ -58,7 +60,7 @@ class Lockstep {
   [[nodiscard]] int block_of(Nanoseconds iteration, Nanoseconds max_ns = 1e18) const;
   /// Returns whether any rank has asked to stop.
   [[nodiscard]] bool interrupted() const { return interrupted_; }
-  /// Returns the remaining budget as of the last exchange or the construction, or 1e18 without a
+  /// Returns the remaining budget as of the last combine() or the construction, or 1e18 without a
   /// budget.
   [[nodiscard]] Nanoseconds remaining() const { return remaining_; }
 

@@ -103,6 +103,36 @@ Observation observe_rank(Replayer& replayer, const WatchActivity& watch, Prepare
   return mine;
 }
 
+std::string encode_observation(const Observation& observed) {
+  return to_bytes(std::vector<Overlap>{observed.device, observed.events}) + observed.failure;
+}
+
+Observation decode_observation(const std::string& bytes) {
+  constexpr std::size_t kNumbers = 2 * sizeof(Overlap);
+  const auto overlaps = from_bytes<Overlap>(bytes.substr(0, kNumbers));
+  Observation observed;
+  observed.device = overlaps.at(0);
+  observed.events = overlaps.at(1);
+  observed.failure = bytes.substr(kNumbers);
+  return observed;
+}
+
+// A rank that takes no part has no bytes.
+std::string mean_observation(const std::vector<std::string>& all) {
+  const auto count = static_cast<double>(
+      std::count_if(all.begin(), all.end(), [](const auto& bytes) { return !bytes.empty(); }));
+  Observation mean;
+  for (const std::string& bytes : all) {
+    if (bytes.empty()) continue;
+    const Observation theirs = decode_observation(bytes);
+    if (mean.failure.empty()) mean.failure = theirs.failure;
+    add(mean.device, theirs.device, count);
+    add(mean.events, theirs.events, count);
+  }
+  if (!mean.failure.empty()) mean.device = mean.events = {};
+  return encode_observation(mean);
+}
+
 }  // namespace
 
 Overlap overlap_by_events(const std::vector<IterationStamps>& iterations) {
@@ -142,25 +172,10 @@ Overlap overlap_by_device(const std::vector<IterationStamps>& iterations,
 Observation observe(Lockstep& ranks, const WatchActivity& watch, PreparedPlan& plan,
                     int iterations) {
   ranks.control().barrier();
-  std::string mine;  // empty on a rank that takes no part
-  if (ranks.replayer() != nullptr) {
-    const Observation own = observe_rank(*ranks.replayer(), watch, plan, iterations);
-    mine = to_bytes(std::vector<Overlap>{own.device, own.events}) + own.failure;
-  }
-  const auto all = ranks.exchange(mine);
-  const auto count = static_cast<double>(
-      std::count_if(all.begin(), all.end(), [](const auto& bytes) { return !bytes.empty(); }));
-  Observation mean;
-  for (const std::string& bytes : all) {
-    if (bytes.empty()) continue;
-    constexpr std::size_t kNumbers = 2 * sizeof(Overlap);
-    if (mean.failure.empty()) mean.failure = bytes.substr(kNumbers);
-    const auto theirs = from_bytes<Overlap>(bytes.substr(0, kNumbers));
-    add(mean.device, theirs[0], count);
-    add(mean.events, theirs[1], count);
-  }
-  if (!mean.failure.empty()) mean.device = mean.events = {};
-  return mean;
+  std::string mine;
+  if (ranks.replayer() != nullptr)
+    mine = encode_observation(observe_rank(*ranks.replayer(), watch, plan, iterations));
+  return decode_observation(ranks.combine(mine, mean_observation));
 }
 
 Account account_of(const Observation& observed, const Observation& compute_alone,

@@ -155,9 +155,8 @@ void TimedCase::time_enqueueing(Nanoseconds reserve_ns) {
   const int attempts = std::min(3, static_cast<int>(result_.samples_ns.size()));
   for (int attempt = 0; attempt < attempts && ranks_.remaining() >= reserve_ns; ++attempt) {
     best[0] = replayer_ == nullptr ? 0 : std::min(best[0], replayer_->time_enqueueing(plan_));
-    Nanoseconds longest = 0;
-    for (const std::string& bytes : ranks_.exchange(to_bytes(best)))
-      longest = std::max(longest, from_bytes<double>(bytes).at(0));
+    const Nanoseconds longest =
+        from_bytes<double>(ranks_.combine(to_bytes(best), elementwise_max)).at(0);
     result_.enqueue_ns = longest;
     if (longest < result_.estimate_ns / 2) return;
   }
@@ -184,7 +183,7 @@ int TimedCase::span_steps(int recorded_steps) const {
   return recorded_steps + (counts_first ? 0 : 1);
 }
 
-std::vector<RankStamps> TimedCase::record_stamps(int recorded_steps) {
+std::string TimedCase::record_stamps(int recorded_steps) {
   const int steps = span_steps(recorded_steps);
   begin_pass("recording the timeline", "timeline");
   ControlPlane& control = ranks_.control();
@@ -193,30 +192,41 @@ std::vector<RankStamps> TimedCase::record_stamps(int recorded_steps) {
   if (replayer_ != nullptr)
     mine.iterations = replayer_->run_with_spans(plan_, steps, settings_.watches_host);
   mine.after = control.sample_clock();
-  std::vector<RankStamps> all;
-  for (const std::string& bytes : ranks_.exchange(replayer_ != nullptr ? encode(mine) : "")) {
-    if (!bytes.empty()) all.emplace_back(decode(bytes)).counts_first = steps == recorded_steps;
-  }
-  return all;
+  return replayer_ != nullptr ? encode(mine) : "";
+}
+
+void TimedCase::summarize_timeline(const std::string& stamps, bool counts_first) {
+  const auto on_rank0 = [&](const std::vector<std::string>& all) {
+    std::vector<RankStamps> recording;
+    for (const std::string& bytes : all) {
+      if (!bytes.empty()) recording.emplace_back(decode(bytes)).counts_first = counts_first;
+    }
+    if (result_.stamps.empty()) {
+      result_.stamps = std::move(recording);
+    } else {
+      append_recording(result_.stamps, recording);
+    }
+    const TypicalStep timed = typical_step(result_, is_steady_);
+    SpanSummary summary = summarize_spans(result_.stamps, timed);
+    summary.breakdown.observer_ns = median(summary.iterations_ns) - timed.median_ns;
+    result_.spans = std::move(summary.spans);
+    return encode_summary(summary);
+  };
+  const SpanSummary shared = decode_summary(ranks_.combine(stamps, on_rank0));
+  result_.breakdown = shared.breakdown;
+  result_.has_typical_timeline = shared.is_typical;
 }
 
 void TimedCase::record_spans(int recorded_steps, Nanoseconds reserve_ns) {
   constexpr int kAttempts = 3;
-  const TypicalStep timed = typical_step(result_, is_steady_);
-  const Nanoseconds attempt_ns = span_steps(recorded_steps) * result_.estimate_ns;
-  std::vector<RankStamps> stamps = record_stamps(recorded_steps);
-  SpanSummary summary = summarize_spans(stamps, timed);
-  for (int attempt = 1; attempt < kAttempts && !summary.is_typical; ++attempt) {
-    if (ranks_.interrupted() || ranks_.remaining() < attempt_ns + reserve_ns) break;
-    append_recording(stamps, record_stamps(recorded_steps));
-    summary = summarize_spans(stamps, timed);
+  const int steps = span_steps(recorded_steps);
+  const Nanoseconds attempt_ns = steps * result_.estimate_ns;
+  result_.stamps.clear();
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    summarize_timeline(record_stamps(recorded_steps), steps == recorded_steps);
+    const bool may_repeat = !ranks_.interrupted() && ranks_.remaining() >= attempt_ns + reserve_ns;
+    if (result_.has_typical_timeline || !may_repeat) return;
   }
-  summary.breakdown.observer_ns = median(summary.iterations_ns) - timed.median_ns;
-  result_.breakdown = summary.breakdown;
-  result_.has_typical_timeline = summary.is_typical;
-  if (ranks_.control().rank() != 0) return;
-  result_.spans = std::move(summary.spans);
-  result_.stamps = std::move(stamps);
 }
 
 // Once a rank cannot record, nobody tries again.
@@ -233,21 +243,23 @@ void TimedCase::observe_activity(PreparedPlan& alone, std::optional<Observation>
 
 // Ranks that take no part contribute nothing.
 void TimedCase::count_messages() {
-  std::vector<std::uint64_t> mine;
-  if (plan_.messages) {
-    const MessageTotals& own = plan_.messages->totals;
-    mine = {static_cast<std::uint64_t>(own.iterations), own.bytes, own.nans, own.infinities};
-  }
-  for (const std::string& bytes : ranks_.control().all_gather(to_bytes(mine))) {
-    const auto theirs = from_bytes<std::uint64_t>(bytes);
-    if (theirs.empty()) continue;
-    if (!result_.messages) result_.messages.emplace();
-    MessageTotals& all = *result_.messages;
-    all.iterations += static_cast<std::int64_t>(theirs[0]);
-    all.bytes += theirs[1];
-    all.nans += theirs[2];
-    all.infinities += theirs[3];
-  }
+  std::vector<MessageTotals> mine;
+  if (plan_.messages) mine = {plan_.messages->totals};
+  const std::string sum =
+      ranks_.control().combine(to_bytes(mine), [](const std::vector<std::string>& all) {
+        std::vector<MessageTotals> totals;
+        for (const std::string& bytes : all) {
+          for (const MessageTotals& theirs : from_bytes<MessageTotals>(bytes)) {
+            totals.resize(1);
+            totals[0].iterations += theirs.iterations;
+            totals[0].bytes += theirs.bytes;
+            totals[0].nans += theirs.nans;
+            totals[0].infinities += theirs.infinities;
+          }
+        }
+        return to_bytes(totals);
+      });
+  if (!sum.empty()) result_.messages = from_bytes<MessageTotals>(sum).at(0);
 }
 
 }  // namespace mergewise

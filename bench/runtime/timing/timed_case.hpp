@@ -43,7 +43,8 @@ class TimedCase {
   /// Times steps with the plan's graph and without it.
   void compare_launches();
   /// Records the breakdown and the timeline from this many steps. It needs samples. If no step is
-  /// typical, it adds as many, up to twice and while `reserve_ns` of the budget remain.
+  /// typical, it adds as many, up to twice and while `reserve_ns` of the budget remain. It replaces
+  /// an earlier timeline.
   void record_spans(int recorded_steps, Nanoseconds reserve_ns = 0);
   /// Returns the steps that this takes. Most cases need one more, which follows a barrier.
   [[nodiscard]] int span_steps(int recorded_steps) const;
@@ -63,7 +64,11 @@ class TimedCase {
   [[nodiscard]] int half_block() const { return (block() + 1) / 2; }
   void begin_pass(const char* phase, const char* range, std::function<void()> while_running = {});
   [[nodiscard]] LinkCounts link_counts() const;
-  [[nodiscard]] std::vector<RankStamps> record_stamps(int recorded_steps);
+  /// Returns this rank's encoded timestamps, or "" if it takes no part.
+  [[nodiscard]] std::string record_stamps(int recorded_steps);
+  /// Sends them to rank 0, which alone keeps and summarizes the timelines of all ranks. Every rank
+  /// gets the breakdown, and whether the timeline is typical.
+  void summarize_timeline(const std::string& stamps, bool counts_first);
   [[nodiscard]] Nanoseconds overrun_between(const LinkCounts& before, const LinkCounts& after,
                                             std::size_t steps) const;
 

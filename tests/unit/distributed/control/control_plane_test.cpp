@@ -3,6 +3,8 @@
 #include "bench/distributed/control/control_plane.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/distributed/control/agree_on_addresses.hpp"
+#include "bench/distributed/control/channel.hpp"
 #include "bench/distributed/net/host_name.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"
 
@@ -10,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <numeric>
 #include <string>
 #include <vector>
 
@@ -31,6 +34,38 @@ TEST_P(ControlPlaneOfRanks, GathersInRankOrder) {
         EXPECT_EQ(all[rank], std::string(rank * 1000, 'a'));
       }
     }
+  });
+}
+
+TEST_P(ControlPlaneOfRanks, GathersOnRank0Alone) {
+  run_ranks(GetParam(), [](ControlPlane& control) {
+    for (std::size_t round = 0; round < 3; ++round) {
+      const auto part_of = [round](int rank) { return std::string(round * (rank + 1), '\0'); };
+      std::vector<std::string> expected;
+      for (int rank = 0; control.rank() == 0 && rank < control.size(); ++rank)
+        expected.push_back(part_of(rank));
+      EXPECT_EQ(control.gather(part_of(control.rank())), expected);
+    }
+  });
+}
+
+TEST_P(ControlPlaneOfRanks, CombinesOnRank0AndTellsAll) {
+  std::atomic<int> calls{0};
+  run_ranks(GetParam(), [&](ControlPlane& control) {
+    const auto concatenate = [&](const std::vector<std::string>& all) {
+      ++calls;
+      EXPECT_EQ(control.rank(), 0);
+      return std::accumulate(all.begin(), all.end(), std::string());
+    };
+    EXPECT_EQ(control.combine(std::to_string(control.rank()), concatenate),
+              std::string("0123").substr(0, control.size()));
+  });
+  EXPECT_EQ(calls, 1);
+}
+
+TEST_P(ControlPlaneOfRanks, EachRankLearnsTheAddressThatItOffered) {
+  run_ranks(GetParam(), [](ControlPlane& control) {
+    EXPECT_EQ(detail::agree_on_addresses(control, {}, kAmple), control.local_address());
   });
 }
 
@@ -96,6 +131,17 @@ TEST(ControlPlane, CarriesMegabytes) {
     const std::string mine(5 << 20, static_cast<char>('a' + control.rank()));
     const auto all = control.all_gather(mine);
     EXPECT_TRUE(all[2] == std::string(5 << 20, 'c'));
+  });
+}
+
+TEST(ControlPlane, GathersMoreThanFitsIntoOneMessage) {
+  constexpr int kRanks = 4;
+  constexpr std::size_t kBytes = detail::Channel::kLimit / kRanks + 1;
+  run_ranks(kRanks, [](ControlPlane& control) {
+    const auto all = control.gather(std::string(kBytes, static_cast<char>('a' + control.rank())));
+    ASSERT_EQ(std::ssize(all), control.rank() == 0 ? kRanks : 0);
+    for (std::size_t rank = 0; rank < all.size(); ++rank)
+      EXPECT_TRUE(all[rank] == std::string(kBytes, static_cast<char>('a' + rank))) << rank;
   });
 }
 

@@ -249,6 +249,30 @@ TEST_F(Failure, WhoDoesNotComeToABarrierIsNamedAtTheTimeout) {
   EXPECT_THAT(verdicts_, SizeIs(3));
 }
 
+TEST_F(Failure, ARankThatDiesBeforeAGatherIsNamedToAllOthers) {
+  run_threads(3, [&](int rank) {
+    if (rank == 2) return void(join_bare(2, 3));
+    const auto control = connect(rank, 3, kAmple);
+    EXPECT_THAT([&] { control->gather("x"); },
+                ThrowsMessage<BackendError>(HasSubstr(rank_here(2) + " died")));
+  });
+  EXPECT_THAT(failures_, AllOf(SizeIs(2), Each(is_failure(RankFailure::Kind::kDied, 2, false))));
+}
+
+TEST_F(Failure, WhoDoesNotComeToAGatherIsNamedToAllOthers) {
+  std::promise<void> over;
+  auto is_over = over.get_future().share();
+  run_threads(3, [&](int rank) {
+    const auto control = connect(rank, 3, 2e9);
+    if (rank == 2) return is_over.wait();
+    EXPECT_THAT(
+        [&] { control->gather("x"); },
+        ThrowsMessage<BackendError>(AllOf(HasSubstr("wait in a gather"), HasSubstr("for rank 2"))));
+    if (rank == 0) over.set_value();
+  });
+  EXPECT_THAT(verdicts_, SizeIs(3));
+}
+
 TEST_F(Failure, WhoLeftBeforeABarrierIsNamedAtOnce) {
   run_threads(3, [&](int rank) {
     const auto control = connect(rank, 3, kAmple);

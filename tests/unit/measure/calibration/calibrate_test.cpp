@@ -343,10 +343,16 @@ class ToldByRank0 : public ControlPlane {
   [[nodiscard]] bool single_host() const override { return true; }
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
   void barrier() override {}
+  std::vector<std::string> gather(std::string_view mine) override {
+    gathered_ = mine;
+    return {};
+  }
   std::vector<std::string> all_gather(std::string_view mine) override {
     return {std::string(mine)};
   }
+  // Rank 0 answers a gather with the maximum over the ranks, which is what this rank sent.
   std::string broadcast(std::string_view) override {
+    if (!gathered_.empty()) return std::exchange(gathered_, {});
     return {reinterpret_cast<const char*>(&told_), sizeof told_};
   }
   void set(const std::string&, std::string_view) override {}
@@ -358,6 +364,7 @@ class ToldByRank0 : public ControlPlane {
 
  private:
   double told_;
+  std::string gathered_;
   std::vector<std::string> hosts_{"here", "here"};
 };
 

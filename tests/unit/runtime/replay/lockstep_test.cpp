@@ -2,11 +2,13 @@
 // Checks that ranks make the same decisions even if their clocks differ. The ranks are threads.
 #include "bench/runtime/timing/lockstep.hpp"
 
+#include "bench/core/error.hpp"
 #include "bench/runtime/timing/plan_benchmark.hpp"
 #include "bench/runtime/timing/search_evaluator.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"
 #include "tests/unit/runtime/replay/fakes.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cmath>
@@ -55,6 +57,51 @@ TEST(Lockstep, ABenchmarkFollowsTheScheduleOfRank0) {
     EXPECT_EQ(result.compute_alone_ns.size(), 2U);
     EXPECT_EQ(result.order.size(), 3U) << "blocks of two";
     EXPECT_EQ(result.cases[0].stopped, "max");
+  });
+}
+
+TEST(Lockstep, Rank0AloneHoldsTheTimelinesAndAllGetItsBreakdown) {
+  std::vector<BenchmarkCaseResult> results(kRanks);
+  run_ranks(kRanks, [&](ControlPlane& control) {
+    Rank rank;
+    BenchmarkSettings settings;
+    settings.stopping = {1e-9, 4, 6};
+    const bool takes_part = control.rank() < 2;
+    results[control.rank()] = benchmark_plans(control, takes_part ? &rank.replayer : nullptr,
+                                              {{"a", plan_from_ends("a", {1, 2}), 1}}, settings, {})
+                                  .cases[0];
+  });
+  ASSERT_EQ(results[0].stamps.size(), 2U);
+  EXPECT_EQ(results[0].spans.back().rank, 1);
+  const Breakdown& expected = results[0].breakdown.value();
+  EXPECT_GT(expected.iteration_ns, 0);
+  for (int rank = 1; rank < kRanks; ++rank) {
+    const BenchmarkCaseResult& result = results[rank];
+    EXPECT_TRUE(result.stamps.empty() && result.spans.empty());
+    EXPECT_EQ(result.samples_ns, results[0].samples_ns);
+    EXPECT_EQ(result.has_typical_timeline, results[0].has_typical_timeline);
+    EXPECT_EQ(result.breakdown.value().labels_ns, expected.labels_ns);
+  }
+}
+
+TEST(Lockstep, AllLearnThatOneRankWantsToStop) {
+  run_ranks(kRanks, [](ControlPlane& control) {
+    Lockstep ranks(control, nullptr, pace_of(control.rank()), [&] { return control.rank() == 2; });
+    EXPECT_EQ(ranks.combine(std::to_string(control.rank()), [](const auto& all) { return all[1]; }),
+              "1");
+    EXPECT_TRUE(ranks.interrupted());
+    EXPECT_GT(ranks.remaining(), 0) << "only the other ranks are late";
+  });
+}
+
+TEST(Lockstep, AllNameTheRankWithAnotherPlan) {
+  run_ranks(kRanks, [](ControlPlane& control) {
+    Lockstep ranks(control, nullptr, {}, {});
+    const auto compare = [&] {
+      ranks.compare_hashes({7, control.rank() == 2 ? 9U : 8U}, {"a", "b"});
+    };
+    EXPECT_THAT(compare, testing::ThrowsMessage<VerificationError>(
+                             testing::HasSubstr("rank 2 has another plan for 'b'")));
   });
 }
 

@@ -138,11 +138,14 @@ class Budgeted : public ControlPlane {
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
   void barrier() override {}
   // In what Lockstep exchanges, the second number is what is left; hashes are one number alone.
-  std::vector<std::string> all_gather(std::string_view mine) override {
+  std::vector<std::string> gather(std::string_view mine) override {
     std::string all(mine);
     if (all.size() >= 2 * sizeof left_)
       std::memcpy(all.data() + sizeof left_, &left_, sizeof left_);
     return {all};
+  }
+  std::vector<std::string> all_gather(std::string_view mine) override {
+    return {std::string(mine)};
   }
   std::string broadcast(std::string_view mine) override { return std::string(mine); }
   void set(const std::string&, std::string_view) override {}
@@ -175,8 +178,8 @@ TEST(PairedEvaluator, ABudgetThatEndsInAProbeEndsIt) {
 class ScriptedSteps : public Budgeted {
  public:
   explicit ScriptedSteps(const Log& log) : Budgeted(kLeft), log_(log) {}
-  std::vector<std::string> all_gather(std::string_view mine) override {
-    std::string all = Budgeted::all_gather(mine).front();
+  std::vector<std::string> gather(std::string_view mine) override {
+    std::string all = Budgeted::gather(mine).front();
     const bool is_block = all.size() == (2 + kBlock) * sizeof(double);
     if (!is_block) return {all};
     const bool is_one_bucket = log_.entries().back() == "r4";

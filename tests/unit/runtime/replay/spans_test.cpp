@@ -266,5 +266,26 @@ TEST(Spans, SurviveTheirEncoding) {
   }
 }
 
+TEST(Spans, ASummaryReachesTheOtherRanksExactly) {
+  SpanSummary sent;
+  sent.breakdown = {.labels_ns = {{"compute", 0.1}, {"wait", 0}},
+                    .iteration_ns = 1.0 / 3,
+                    .busy_ns = 2,
+                    .exposed_ns = 3,
+                    .hidden_ns = 4,
+                    .observer_ns = -5,
+                    .clock_error_ns = 6};
+  for (const bool is_typical : {false, true}) {
+    sent.is_typical = is_typical;
+    const SpanSummary got = decode_summary(encode_summary(sent));
+    const Breakdown& parts = got.breakdown;
+    EXPECT_EQ(got.is_typical, is_typical);
+    EXPECT_EQ(parts.labels_ns, sent.breakdown.labels_ns);
+    EXPECT_EQ((std::vector{parts.iteration_ns, parts.busy_ns, parts.exposed_ns, parts.hidden_ns,
+                           parts.observer_ns, parts.clock_error_ns}),
+              (std::vector<double>{1.0 / 3, 2, 3, 4, -5, 6}));
+  }
+}
+
 }  // namespace
 }  // namespace mergewise
