@@ -13,6 +13,7 @@
 #include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/connectivity_check.hpp"
+#include "bench/runtime/replay/exchange.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -53,7 +54,7 @@ void connect_all(CheckRecord& record, ControlPlane& control, Backend& backend,
       backend.connect(control, control.size(), network, std::nullopt, control.size());
   check_sum(backend.device(), *all.communicator());
   record.untimed = why_untimed(all.flags);
-  const auto libraries = control.all_gather(all.communicator()->library());
+  const auto libraries = control.gather(all.communicator()->library());
   for (std::size_t rank = 0; rank < libraries.size(); ++rank) {
     record.ranks[rank]["library"] = libraries[rank];
   }
@@ -78,7 +79,7 @@ void add_findings(CheckRecord& record, const std::vector<Finding>& findings) {
 
 // Unequal cards can be the reason why NCCL hangs, so they are read before it connects.
 void add_rdma_devices(CheckRecord& record, ControlPlane& control) {
-  const auto devices = all_gather_json(control, rdma_devices());
+  const auto devices = gather_json(control, rdma_devices());
   for (std::size_t rank = 0; rank < devices.size(); ++rank)
     record.ranks[rank]["rdma_devices"] = devices[rank];
 }
@@ -134,14 +135,16 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     record.ranks[rank]["library"] = nullptr;
     record.ranks[rank]["rdma_devices"] = nullptr;
   }
-  if (is_gpu(record.device)) {
-    add_rdma_devices(record, control);
-    compare_hosts(record);
+  if (is_gpu(record.device)) add_rdma_devices(record, control);
+  const bool is_rank0 = control.rank() == 0;
+  if (is_rank0) {
+    if (is_gpu(record.device)) compare_hosts(record);
+    settings.on_hosts(record);
+    record.findings = shared_gpus(record.ranks, record.hosts);
+    add_findings(record, paths.failures);
   }
-  settings.on_hosts(record);
-  record.findings = shared_gpus(record.ranks, record.hosts);
-  add_findings(record, paths.failures);
-  if (record.findings.empty()) {
+  const bool can_connect = from_rank0(control, int{record.findings.empty()}) != 0;
+  if (can_connect) {
     NetworkOptions tried = network;
     tried.connectivity_checked = true;
     connect_all(record, control, backend, tried);
@@ -150,14 +153,18 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     for (std::size_t rank = 0; rank < transports.size(); ++rank) {
       record.ranks[rank]["environment"].update(transports[rank].at("environment"));
     }
-    add_findings(record, socket_fallback(record.ranks, record.hosts));
-    add_findings(record, missing_gpu_direct(record.ranks, record.hosts));
-    add_findings(record, below_line_rate(record.links, record.ranks, record.hosts));
   }
-  add_findings(record, paths.wrong_interfaces);
-  compare_hosts(record);
-  std::stable_partition(record.findings.begin(), record.findings.end(),
-                        [](const Finding& finding) { return finding.must_fix; });
+  if (is_rank0) {
+    if (can_connect) {
+      add_findings(record, socket_fallback(record.ranks, record.hosts));
+      add_findings(record, missing_gpu_direct(record.ranks, record.hosts));
+      add_findings(record, below_line_rate(record.links, record.ranks, record.hosts));
+    }
+    add_findings(record, paths.wrong_interfaces);
+    compare_hosts(record);
+    std::stable_partition(record.findings.begin(), record.findings.end(),
+                          [](const Finding& finding) { return finding.must_fix; });
+  }
   const auto stops = control.all_gather(settings.stop_requested() ? "stop" : "");
   if (std::find(stops.begin(), stops.end(), "stop") != stops.end()) return std::nullopt;
   return record;

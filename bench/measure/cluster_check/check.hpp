@@ -35,12 +35,13 @@ struct CheckRecord {
 struct CheckSettings {
   Nanoseconds budget_ns = 0;
   std::function<bool()> stop_requested;
-  /// This is called once the hosts are known and before they are connected, which may fail or hang.
-  /// On GPUs, the record then has the findings that need no connection.
+  /// Rank 0 calls this once the hosts are known and before they are connected, which may fail or
+  /// hang. On GPUs, the record then has the findings that need no connection.
   std::function<void(const CheckRecord&)> on_hosts = [](const CheckRecord&) {};
 };
 
-/// All ranks must call this. They get the same record, or nothing if any of them was asked to stop.
+/// All ranks must call this. They get nothing if any of them was asked to stop. Only rank 0's
+/// record describes the ranks and has all findings.
 /// Throws BackendError if ranks cannot connect, and VerificationError if an all-reduce gives a
 /// wrong sum.
 [[nodiscard]] std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,

@@ -74,7 +74,7 @@ Finding unsettled_finding(const std::vector<LinkRate>& links,
           "run mergewise check on the same --device, if need be with a larger --budget"};
 }
 
-// What a rank tells all others after a round.
+// What a rank tells rank 0 after a round.
 struct RoundReport {
   PairTimes times;
   double spent = 0;
@@ -119,16 +119,25 @@ class RoundRunner {
 
  private:
   RoundTimes gather(const Round& round, const RoundReport& mine) {
-    std::vector<RoundReport> reports;
+    // Every rank gets the report of each pair, and then one with the most time that any has spent.
+    const auto on_rank0 = [&](const std::vector<std::string>& all) {
+      const auto report_of = [](const std::string& bytes) {
+        return from_bytes<RoundReport>(bytes).at(0);
+      };
+      std::vector<RoundReport> reports;
+      for (const HostPair& pair : round)
+        reports.push_back(
+            report_of(all.at(static_cast<std::size_t>(hosts_.first_rank[pair.first]))));
+      RoundReport& slowest = reports.emplace_back();
+      for (const std::string& bytes : all)
+        slowest.spent = std::max(slowest.spent, report_of(bytes).spent);
+      return to_bytes(reports);
+    };
+    const auto reports = from_bytes<RoundReport>(
+        control_.combine(to_bytes(std::vector<RoundReport>{mine}), on_rank0));
     RoundTimes times;
-    for (const std::string& bytes : control_.all_gather(to_bytes(std::vector<RoundReport>{mine}))) {
-      reports.push_back(from_bytes<RoundReport>(bytes).at(0));
-      times.spent = std::max(times.spent, reports.back().spent);
-    }
-    for (const HostPair& pair : round) {
-      times.pairs.push_back(
-          reports.at(static_cast<std::size_t>(hosts_.first_rank[pair.first])).times);
-    }
+    for (std::size_t i = 0; i < round.size(); ++i) times.pairs.push_back(reports.at(i).times);
+    times.spent = reports.back().spent;
     return times;
   }
 
@@ -198,6 +207,7 @@ LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend, const Netw
   }
   // This comes last, because NCCL may connect a channel only when it is first used.
   const auto transports = gather_transports(control, backend);
+  if (control.rank() != 0) return {};
   for (const auto& known :
        {missing_gpu_direct(transports, hosts), socket_fallback(transports, hosts), ring.findings})
     survey.findings.insert(survey.findings.begin(), known.begin(), known.end());

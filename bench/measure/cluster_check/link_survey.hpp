@@ -48,7 +48,8 @@ struct SurveyLimits {
 /// Runs the short survey that precedes a calibration, which covers only neighbours in `ring`. It
 /// takes at most 15 s, and at most a tenth of `budget_ns` unless that is 0. Nothing is measured on
 /// a single host, on an emulated link, or if the times are meaningless. The ring's own findings
-/// and NCCL's fallback to sockets come first. All ranks must call this.
+/// and NCCL's fallback to sockets come first. All ranks must call this, and all but rank 0 get an
+/// empty survey.
 [[nodiscard]] LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend,
                                            const NetworkOptions& network, const HostList& hosts,
                                            const Connection& ring, Nanoseconds budget_ns,

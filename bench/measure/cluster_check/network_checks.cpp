@@ -99,7 +99,7 @@ std::vector<json> gather_transports(ControlPlane& control, Backend& backend) {
   if (!is_gpu(backend.device().id())) return {};
   json mine{{"rdma_devices", rdma_devices()}};
   mine["environment"]["nccl_transport"] = fact(environment_of(backend), "/nccl_transport");
-  return all_gather_json(control, mine);
+  return gather_json(control, mine);
 }
 
 std::vector<Finding> socket_fallback(const std::vector<json>& ranks, const HostList& hosts) {

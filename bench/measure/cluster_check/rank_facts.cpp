@@ -73,17 +73,18 @@ json own_facts(ControlPlane& control, const Backend& backend, const std::string&
 
 }  // namespace
 
-std::vector<json> all_gather_json(ControlPlane& control, const json& mine) {
+std::vector<json> gather_json(ControlPlane& control, const json& mine) {
   // The value of a variable need not be UTF-8.
   const std::string own = mine.dump(-1, ' ', false, json::error_handler_t::replace);
   std::vector<json> ranks;
-  for (const std::string& text : control.all_gather(own)) ranks.push_back(json::parse(text));
+  for (const std::string& text : control.gather(own)) ranks.push_back(json::parse(text));
   return ranks;
 }
 
 std::vector<json> gather_facts(ControlPlane& control, const Backend& backend,
                                const std::string& routed) {
-  std::vector<json> ranks = all_gather_json(control, own_facts(control, backend, routed));
+  std::vector<json> ranks = gather_json(control, own_facts(control, backend, routed));
+  if (control.rank() != 0) return {};
   const auto origin = ranks.front().at("clock_offset_ns").get<Stamp>();
   for (json& rank : ranks)
     rank["clock_offset_ns"] = rank.at("clock_offset_ns").get<Stamp>() - origin;

@@ -15,14 +15,14 @@ namespace mergewise {
 /// Returns the descriptions by rank. They are the elements of `ranks` in
 /// docs/schema/check.schema.json, without `host`, `library` and `rdma_devices`. `routed` is the
 /// interface that this rank sends through, or "" for the one that has its address. All ranks must
-/// call this, and they get the same result.
+/// call this, and all but rank 0 get none.
 [[nodiscard]] std::vector<nlohmann::json> gather_facts(ControlPlane& control,
                                                        const Backend& backend,
                                                        const std::string& routed);
 
-/// Returns the value of each rank. All ranks must call this.
-[[nodiscard]] std::vector<nlohmann::json> all_gather_json(ControlPlane& control,
-                                                          const nlohmann::json& mine);
+/// Returns the value of each rank on rank 0, and none on the others. All ranks must call this.
+[[nodiscard]] std::vector<nlohmann::json> gather_json(ControlPlane& control,
+                                                      const nlohmann::json& mine);
 
 /// Returns the value at a JSON pointer such as "/environment/host/kernel", or null if there is
 /// none.

@@ -12,6 +12,7 @@
 #include "bench/result/environment.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/workload_compute.hpp"
+#include "bench/runtime/replay/exchange.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -100,13 +101,13 @@ void Testbed::connect(int ranks, Nanoseconds time_ns) {
 }
 
 bool Testbed::oversubscribed(int ranks) {
-  const auto all =
-      all_gather_json(control, {control.machine(), cpu_affinity(), usable_cpu_count()});
+  const auto all = gather_json(control, {control.machine(), cpu_affinity(), usable_cpu_count()});
   std::vector<RankCpus> cpus;
-  for (std::size_t rank = 0; rank < static_cast<std::size_t>(ranks); ++rank)
+  for (std::size_t rank = 0; rank < std::min(all.size(), static_cast<std::size_t>(ranks)); ++rank)
     cpus.push_back({all[rank][0], site_.host_list.name_of_rank(rank), all[rank][1], all[rank][2]});
   const int threads = settings.real_compute ? backend.compute_threads() : 0;
-  return !cpu_shortages(cpus, cpus_per_rank(settings.on_gpus(), threads)).empty();
+  const bool is_short = !cpu_shortages(cpus, cpus_per_rank(settings.on_gpus(), threads)).empty();
+  return from_rank0(control, int{is_short}) != 0;
 }
 
 bool Testbed::has_clock() const { return !why_untimed(site_.flags); }

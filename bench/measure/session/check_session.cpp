@@ -6,6 +6,7 @@
 #include "bench/measure/cluster_check/check.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/terminal/device_line.hpp"
+#include "bench/runtime/replay/exchange.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -37,7 +38,6 @@ ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
   shutdown.remove_rendezvous_dir(rendezvous);
   const bool json = request.format == "json";
   const auto print = [&](const std::string& text) {
-    if (identity.rank != 0) return;
     std::fputs((json ? text : fit_to_terminal(text)).c_str(), standard_output());
     std::fflush(standard_output());
   };
@@ -48,7 +48,7 @@ ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
     if (!json) {
       print(device_line(record.ranks.front().at("environment"), false) + hosts_table(record) +
             (shown.empty() ? "" : "\n" + finding_lines(shown)));
-    } else if (identity.rank == 0) {
+    } else {
       // If NCCL hangs, no JSON follows.
       std::fputs(finding_lines(shown).c_str(), stderr);
     }
@@ -56,11 +56,14 @@ ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
   try {
     const auto record = check_hosts(*control, *backend, network, settings);
     if (!record) shutdown.stop();
-    print(json ? to_json(*record).dump(2) + "\n" : findings_text(*record, shown));
-    if (identity.rank == 0) repeat_problems_if_redirected(*record);
-    // A launcher may kill rank 0 as soon as another rank ends with a failure.
-    control->barrier();
-    return record->needs_fix() ? ExitCode::kRunFailed : ExitCode::kOk;
+    if (identity.rank == 0) {
+      print(json ? to_json(*record).dump(2) + "\n" : findings_text(*record, shown));
+      repeat_problems_if_redirected(*record);
+    }
+    // This comes last, since a launcher may kill rank 0 as soon as another rank ends with a
+    // failure.
+    const bool needs_fix = from_rank0(*control, int{record->needs_fix()}) != 0;
+    return needs_fix ? ExitCode::kRunFailed : ExitCode::kOk;
   } catch (const std::exception& error) {
     shutdown.fail(control->report_failure(error.what()));
   }

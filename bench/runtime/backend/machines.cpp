@@ -22,7 +22,7 @@ nlohmann::json gather_machines(ControlPlane& control, const nlohmann::json& envi
                   {"gpu", at("/gpu/name")},
                   {"memory_bytes", at("/memory/total_bytes")},
                   {"link_gbps", gbps ? json(*gbps) : json()}};
-  const auto all = control.all_gather(mine.dump(-1, ' ', false, json::error_handler_t::replace));
+  const auto all = control.gather(mine.dump(-1, ' ', false, json::error_handler_t::replace));
   json kinds = json::array();
   for (const std::string& kind : std::set(all.begin(), all.end()))
     kinds.push_back(json::parse(kind));
@@ -32,25 +32,30 @@ nlohmann::json gather_machines(ControlPlane& control, const nlohmann::json& envi
 GpuCompute gather_compute(ControlPlane& control, const Compute* compute,
                           const std::string& precision) {
   const ConvolutionCounts own = compute != nullptr ? compute->convolutions() : ConvolutionCounts{};
-  const auto all = control.all_gather(
-      nlohmann::json(GpuCompute{precision, own.cudnn, own.gemm, own.reason}).dump());
-  auto worst = nlohmann::json::parse(all.front()).get<GpuCompute>();
-  for (std::size_t rank = 1; rank < all.size(); ++rank) {
-    const auto theirs = nlohmann::json::parse(all[rank]).get<GpuCompute>();
-    if (theirs.gemm_convolutions <= worst.gemm_convolutions) continue;
-    worst = theirs;
-    worst.gemm_reason += " on rank " + std::to_string(rank);
-  }
-  return worst;
+  const auto choose_worst = [](const std::vector<std::string>& all) {
+    auto worst = nlohmann::json::parse(all.front()).get<GpuCompute>();
+    for (std::size_t rank = 1; rank < all.size(); ++rank) {
+      const auto theirs = nlohmann::json::parse(all[rank]).get<GpuCompute>();
+      if (theirs.gemm_convolutions <= worst.gemm_convolutions) continue;
+      worst = theirs;
+      worst.gemm_reason += " on rank " + std::to_string(rank);
+    }
+    return nlohmann::json(worst).dump();
+  };
+  const nlohmann::json mine = GpuCompute{precision, own.cudnn, own.gemm, own.reason};
+  return nlohmann::json::parse(control.combine(mine.dump(), choose_worst)).get<GpuCompute>();
 }
 
 std::vector<GpuClocks> gather_clocks(ControlPlane& control, const std::vector<GpuClocks>& mine) {
-  std::vector<GpuClocks> all(mine.size());
-  for (const std::string& bytes : control.all_gather(to_bytes(mine))) {
-    const auto theirs = from_bytes<GpuClocks>(bytes);
-    for (std::size_t i = 0; i < all.size(); ++i) all[i].add(theirs.at(i));
-  }
-  return all;
+  const auto add_up = [&](const std::vector<std::string>& all) {
+    std::vector<GpuClocks> sums(mine.size());
+    for (const std::string& bytes : all) {
+      const auto theirs = from_bytes<GpuClocks>(bytes);
+      for (std::size_t i = 0; i < sums.size(); ++i) sums[i].add(theirs.at(i));
+    }
+    return to_bytes(sums);
+  };
+  return from_bytes<GpuClocks>(control.combine(to_bytes(mine), add_up));
 }
 
 }  // namespace mergewise

@@ -12,7 +12,8 @@
 namespace mergewise {
 
 /// Returns [{processor, cores, gpu, memory_bytes, link_gbps}] with each kind once, and null for
-/// unknown values. `environment` is this rank's environment record. All ranks must call it.
+/// unknown values. `environment` is this rank's environment record. All ranks must call it, and
+/// all but rank 0 get an empty array.
 [[nodiscard]] nlohmann::json gather_machines(ControlPlane& control,
                                              const nlohmann::json& environment);
 
