@@ -8,6 +8,7 @@ import socket
 
 import pytest
 
+from control_relay import traffic_of
 from processes import end, kill_a_rank, lines_until, ranks_of, result_of, wait_for_a_block, wait_until
 
 pytestmark = pytest.mark.gated
@@ -34,6 +35,21 @@ def test_ranks_started_by_hand_meet(program, make_config, tmp_path, kind):
     assert outputs[1] == ("", "")  # only rank 0 prints
     assert outputs[2] == ("", "")
     assert result_of(out)["cases"][0]["verified"] is True
+
+
+def test_timelines_go_to_rank_0_alone(program, make_config, tmp_path):
+    ranks, buckets = 2, 60
+    config = make_config(tensors=[(400, 0.02)] * buckets, ranks=[ranks], strategies=["wfbp"],
+                         iterations={"block": 1, "max": 2})
+
+    def start_rank(rank, rendezvous):
+        return start_ranks(program, config, tmp_path / "out", [rank], "--rendezvous", rendezvous,
+                           "--interface", "lo", world_size=ranks)[0]
+
+    traffic = traffic_of(start_rank, ranks)
+    assert traffic.received > (ranks - 1) * buckets * 2 * 8  # two timestamps for each bucket, at the least
+    assert traffic.sent < traffic.received / 2
+    assert result_of(tmp_path / "out")["cases"][0]["breakdown"]["busy_ns"] > 0
 
 
 def server_below_a_free_port():
