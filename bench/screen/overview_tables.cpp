@@ -131,7 +131,10 @@ std::string job_label(std::span<const CaseRecord> cases, const CaseRecord& job) 
 
 ScreenRow job_row(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
                   const JobRanking& ranking, bool has_baselines) {
-  const RankedCase& best = ranking.rows.front();
+  // Measured rows with one plan stay together, so the first need not have the lowest median.
+  const RankedCase& best = verdict.basis == VerdictBasis::kPredicted
+                               ? ranking.rows.front()
+                               : *std::ranges::min_element(ranking.rows, {}, &RankedCase::step_ns);
   const CaseRecord& job = cases[best.index];
   const RankedCase* baseline = ranking.baseline ? ranking.row_of(*ranking.baseline) : nullptr;
   const std::optional<double> ratio = verdict.rows[best.index].comm_ratio;

@@ -144,8 +144,10 @@ class EntryWriter {
                                                is_predicted() ? "predicted" : "measured", change);
     }
     if (headline_.standing == Standing::kTooFewSamples) {
-      return fmt::format("the samples are too few to name a winner; {} has the lowest median{}.",
-                         names.front(), change);
+      const bool is_of_one_job = verdict_.has_several_jobs() && scores_ == nullptr;
+      return fmt::format("the samples are too few to name a winner; {} has the lowest median{}{}.",
+                         names.front(),
+                         is_of_one_job ? " on " + job_name(cases_, verdict_, first_) : "", change);
     }
     if (headline_.standing == Standing::kNoisy)
       return fmt::format("the noise hides the order of {}{}.", all, scope());

@@ -21,16 +21,18 @@ bool is_gain(const RankedStrategy& row) {
 }
 
 // Returns the row to name among some that tie. The advice follows the headline, and prefers the
-// same names. Nobody should leave DDP's default for a gain that is not measurable.
+// same names. Nobody should leave DDP's default for a gain that is not measurable. With too
+// few samples, the headline says who has the lowest median, so only that counts.
 const RankedCase& row_to_name(const StepEvidence& evidence, const JobRanking& ranking,
                               const std::vector<const RankedCase*>& tied) {
+  if (ranking.standing >= Standing::kTooFewSamples)
+    return *std::ranges::min(tied, {}, &RankedCase::step_ns);
   const auto interest = [&](const RankedCase* row) {
     CaseList twins = ranked_cases(ranking);
     std::erase_if(twins, [&](std::size_t i) { return !evidence.same_plan(i, row->index); });
     const bool named = evidence.named(twins) == row->index;
-    const bool decided = ranking.standing < Standing::kTooFewSamples;
-    return std::tuple(is_gain(*row), decided && row->index == ranking.baseline, named,
-                      decided && evidence.cases()[row->index].choice.strategy == kRobustStrategy,
+    return std::tuple(is_gain(*row), row->index == ranking.baseline, named,
+                      evidence.cases()[row->index].choice.strategy == kRobustStrategy,
                       -row->step_ns);
   };
   return *std::ranges::max(tied, {}, interest);
@@ -79,18 +81,19 @@ Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& ve
 }
 
 // Returns the best row with a measurable gain among those that `eligible` accepts, or else the
-// baseline, or else the best of them. The baseline is the row without a change.
+// baseline, or else the best of them. The baseline is the row without a change. With too few
+// samples, it is the best of them.
 template <typename Predicate>
 const ScoredStrategy* score_to_name(const Scores& scores, const Predicate& eligible) {
   const auto best = std::ranges::find_if(scores.rows, eligible);
   if (best == scores.rows.end()) return nullptr;
+  if (scores.standing >= Standing::kTooFewSamples) return &*best;
   const auto gains = std::ranges::find_if(
       scores.rows, [&](const ScoredStrategy& row) { return eligible(row) && is_gain(row); });
   if (gains != scores.rows.end()) return &*gains;
   const auto baseline =
       std::ranges::find_if(scores.rows, [](const ScoredStrategy& row) { return !row.change; });
-  const bool keeps_baseline = scores.standing < Standing::kTooFewSamples &&
-                              baseline != scores.rows.end() && eligible(*baseline);
+  const bool keeps_baseline = baseline != scores.rows.end() && eligible(*baseline);
   return keeps_baseline ? &*baseline : &*best;
 }
 
@@ -134,7 +137,7 @@ Headline headline_of_jobs_led(const std::vector<const JobRanking*>& rankings) {
     }
   }
   if (leaders.empty()) {
-    headline.leaders = {rankings[0]->rows[0].index};
+    headline.leaders = {std::ranges::min(rankings[0]->rows, {}, &RankedCase::step_ns).index};
     return headline;
   }
   for (const RankedCase* row : leaders) {

@@ -71,13 +71,13 @@ def _row_to_name(ranking: Ranking, tied: Sequence[RankedCase], judge: Judge) -> 
     def interest(row: RankedCase) -> tuple[bool, bool, bool, bool, float]:
         return (
             _is_gain(row.change),
-            is_decided and row.case == ranking.baseline,
+            row.case == ranking.baseline,
             _name_of_plan(ranking, row, judge) == row.case,
-            is_decided and judge.cases[row.case].strategy == "robust",
+            judge.cases[row.case].strategy == "robust",
             -row.step_ns,
         )
 
-    return max(tied, key=interest)
+    return max(tied, key=interest) if is_decided else min(tied, key=lambda row: row.step_ns)
 
 
 def _name_of_plan(ranking: Ranking, row: RankedCase, judge: Judge) -> int:
@@ -93,8 +93,9 @@ def _name_of_plan(ranking: Ranking, row: RankedCase, judge: Judge) -> int:
 
 def _of_score(score: Score, judge: Judge) -> Headline:
     def to_name(rows: Sequence[ScoredStrategy]) -> ScoredStrategy:
-        baseline = next((row for row in rows if row.change is None), None)
-        fallback = baseline if baseline and score.outcome in _DECIDED else rows[0]
+        if score.outcome not in _DECIDED:
+            return rows[0]
+        fallback = next((row for row in rows if row.change is None), rows[0])
         return next((row for row in rows if _is_gain(row.change)), fallback)
 
     def fastest_of(accepts: _Accepts) -> _RunnerUp:

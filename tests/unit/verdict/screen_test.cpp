@@ -226,5 +226,28 @@ TEST_F(OneScreen, TooFewSamplesNameTheLimitThatStoppedThem) {
   }
 }
 
+TEST_F(OneScreen, TooFewSamplesNameTheRowWithTheLowestMedian) {
+  samples = 3;
+  for (const char* name : {"a", "b"}) {
+    model = name;
+    add("ddp", 1, 200);
+    add("optimal", 2, 150);
+    add("mg_wfbp", 2, 160);
+    add("omgs", 2, 170);
+    add("priority", 3, 180);
+    EXPECT_THAT(finding(), HasSubstr("optimal has the lowest median, at -25.0 %"));
+    EXPECT_THAT(headlines_text(cases, decide_verdict(cases)),
+                HasSubstr("`optimal` has the lowest median"));
+  }
+}
+
+TEST_F(OneScreen, AMeasurableGainIsNotCalledTheLowestMedian) {
+  add("ddp", 1, 200);
+  add("priority", 2, 180);
+  samples = 3;
+  add("optimal", 3, 150);
+  EXPECT_THAT(finding(), HasSubstr("optimal has the lowest median, at -25.0 %"));
+}
+
 }  // namespace
 }  // namespace mergewise
