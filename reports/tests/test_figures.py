@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+import dataclasses
 import re
 from xml.etree import ElementTree
 
@@ -176,6 +177,13 @@ def test_legends_name_only_what_can_be_seen(read, document):
         "compute alone", "exposed communication", "other: idle, recomputed or noise"]
     assert "pack, unpack" not in [text for _, text in timeline.legend(rows)]
     assert "idle" not in [text for _, text in labels.legend(rows)]
+
+
+def test_the_timeline_s_legend_names_an_optimizer_only_if_a_step_has_one(rows):
+    forward = next(span for span in rows[0].case.spans if span.activity == "forward")
+    update = dataclasses.replace(forward, activity="update")
+    assert timeline.activities([([forward], forward.end_ns)]) == [("forward", "forward")]
+    assert timeline.activities([([forward, update], forward.end_ns)]) == [("forward", "forward, optimizer")]
 
 
 def test_a_transfer_of_int8_is_drawn_as_its_rounds(read, document):

@@ -12,7 +12,7 @@ from mergewise_report.spans import Span
 from mergewise_report.units import duration, time_unit
 
 _LEGEND = (
-    ("forward", "forward, optimizer"),
+    ("forward", "forward"),
     ("compute", "backward"),
     ("pack", "pack, unpack"),
     ("transfer", "transfer"),
@@ -80,14 +80,16 @@ def legend(rows):
 
 def activities(steps: Iterable[tuple[Iterable[Span], float]]) -> list[tuple[str, str]]:
     """Returns the legend of what can be seen in these steps, each of which has its spans and its length."""
-    found = set()
+    found, has_optimizer = set(), False
     for spans, length in steps:
         times = {}
         for span in in_stages(spans):
             colour = _look(span, _MEASURED)[0].removesuffix("-2")
             times[colour] = times.get(colour, 0.0) + span.end_ns - span.begin_ns
+            has_optimizer |= span.activity == "update" and span.end_ns > span.begin_ns
         found |= {colour for colour, time in times.items() if time > _VISIBLE * length}
-    return [(colour, text) for colour, text in _LEGEND if colour in found]
+    labels = dict(_LEGEND) | ({"forward": "forward, optimizer"} if has_optimizer else {})
+    return [(colour, text) for colour, text in labels.items() if colour in found]
 
 
 def marks_of(case: Case) -> tuple[Mark, ...]:
