@@ -18,6 +18,7 @@ _TITLES = {
     "slow_link": "Slow link:",
     "long_latency": "Long latency:",
     "other_interface": "Other interface:",
+    "variable": "Environment variable:",
 }
 
 

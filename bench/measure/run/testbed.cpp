@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/testbed.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -11,6 +12,7 @@
 #include "bench/result/cpu_info.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/runtime/backend/workload_compute.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
@@ -19,6 +21,20 @@
 
 namespace mergewise {
 namespace {
+
+// One rank with such a variable delays all others, and a launcher may set it on some hosts only.
+std::vector<Finding> disturbing_variables(ControlPlane& control, const HostList& hosts) {
+  const auto all = all_gather_json(control, nlohmann::json(own_gpu_variables()));
+  std::vector<Finding> findings;
+  for (std::size_t rank = 0; rank < hosts.of_rank.size(); ++rank) {
+    for (const Finding& own : variable_findings(all[rank].get<GpuVariables>())) {
+      auto same = std::ranges::find(findings, own.text, &Finding::text);
+      if (same == findings.end()) same = findings.insert(same, own);
+      add_if_new(same->hosts, std::string(hosts.name_of_rank(rank)));
+    }
+  }
+  return findings;
+}
 
 std::string not_used_in(const CaseSet& set, const RunConfig::Nccl& nccl,
                         const Communicator& communicator) {
@@ -96,6 +112,10 @@ void Testbed::connect(int ranks, Nanoseconds time_ns) {
   if (oversubscribed(ranks)) site_.flags.add(Flag::kOversubscribed);
   site_.neighbours = survey_neighbours(control, backend, network_, site_.host_list,
                                        group.connection, time_ns, stop_requested);
+  if (settings.on_gpus()) {
+    std::ranges::move(disturbing_variables(control, site_.host_list),
+                      std::back_inserter(site_.neighbours.findings));
+  }
   for (const RunConfig::Nccl& nccl : config.nccl_sweep)
     sweep_.push_back(can_be_swept(config, nccl, ranks) ? connection(nccl) : Connection{});
 }

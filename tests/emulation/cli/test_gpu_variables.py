@@ -27,7 +27,11 @@ def test_every_command_names_blocking_launches(machine, command, status):
 
 def test_a_variable_that_a_training_may_have_gets_a_warning(machine):
     output = machine.run(ranks=[2], CUDA_DEVICE_MAX_CONNECTIONS="1", CUDA_LAUNCH_BLOCKING="0")
-    assert output.partition("\nWarnings:\n")[2].count("CUDA_DEVICE_MAX_CONNECTIONS=1") == 1 and "BLOCKING" not in output
+    assert "Warning: CUDA_DEVICE_MAX_CONNECTIONS=1" in output and "BLOCKING" not in output
+    assert output.partition("\nWarnings:\n")[2].count("- CUDA_DEVICE_MAX_CONNECTIONS=1") == 1
+    for case in machine.result()["cases"]:
+        assert [(finding["kind"], finding["mend"]) for finding in case["findings"]] == [("variable", False)]
+    assert "Environment variable: CUDA_DEVICE_MAX_CONNECTIONS=1" in machine.page()
 
 
 @pytest.mark.parametrize(
