@@ -50,7 +50,12 @@ std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& v
   };
   const bool batches = std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
     const CaseRecord& other = cases[ranking.cases.front()];
+    // A ratio chooses a batch for each counted compressor, and the compressor tells those apart.
+    const bool follows_compressor =
+        record.job.ratio_fit && record.job.ratio_fit->by_batch &&
+        counted_compressor(other.job.ratio_fit) != counted_compressor(record.job.ratio_fit);
     return other.job.model == record.job.model && other.job.batch != record.job.batch &&
+           !follows_compressor &&
            requested_ratio(other.job.ratio_fit) == requested_ratio(record.job.ratio_fit);
   });
   std::string name = record.job.model;

@@ -63,7 +63,7 @@ std::string matrix_cell(std::span<const CaseRecord> cases, const StrategyVerdict
 
 // The figures stand below the steps, so each needs a filler where these have their shares.
 std::vector<ScreenRow> reference_rows(const StepMatrix::References& references,
-                                      std::size_t columns) {
+                                      const std::vector<FittedRow>& fitted, std::size_t columns) {
   const auto cell = [](const std::string& figure) {
     return fmt::format("{} {:>{}}", figure, "", kShareWidth);
   };
@@ -73,9 +73,13 @@ std::vector<ScreenRow> reference_rows(const StepMatrix::References& references,
   ScreenRow ratios{.cells = {"ratio"}};
   for (const auto ratio : references.ratios)
     ratios.cells.push_back(cell(ratio ? ratio_text(*ratio) : "-"));
-  steps.cells.resize(columns);
-  ratios.cells.resize(columns);
-  return {std::move(steps), std::move(ratios)};
+  std::vector<ScreenRow> rows{std::move(steps), std::move(ratios)};
+  for (const FittedRow& own : fitted) {
+    rows.push_back({.cells = {own.label}});
+    std::ranges::transform(own.cells, std::back_inserter(rows.back().cells), cell);
+  }
+  for (ScreenRow& row : rows) row.cells.resize(columns);
+  return rows;
 }
 
 const char* matrix_title(VerdictBasis basis) {
@@ -115,8 +119,9 @@ ScreenTable matrix_table(std::span<const CaseRecord> cases, const StrategyVerdic
     for (const StepMatrix::References& references : matrix.references) {
       if (!ends_compressor || references.compressors.back() != line.compressor) continue;
       if (references.compressors.size() > 1) table.groups.emplace_back();
-      std::ranges::move(reference_rows(references, table.columns.size()),
-                        std::back_inserter(table.groups.back().rows));
+      std::ranges::move(
+          reference_rows(references, fitted_rows(cases, references), table.columns.size()),
+          std::back_inserter(table.groups.back().rows));
     }
   }
   return table;

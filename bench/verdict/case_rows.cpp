@@ -195,7 +195,8 @@ std::string matrix_cell(const StrategyVerdict& verdict, std::optional<std::size_
                      row.distrust.empty() ? "" : " (do not trust)");
 }
 
-std::string reference_lines(const StepMatrix::References& references) {
+std::string reference_lines(const StepMatrix::References& references,
+                            std::vector<FittedRow> fitted) {
   // References that all compressors share name none of them.
   const bool is_own = references.compressors.size() == 1;
   const std::string compressor = is_own ? markdown_text(references.compressors[0]) : "";
@@ -204,7 +205,12 @@ std::string reference_lines(const StepMatrix::References& references) {
   for (const auto time : references.compute_alone_ns)
     steps.push_back(time ? in_ms(*time) + " ms" : "-");
   for (const auto ratio : references.ratios) ratios.push_back(ratio ? ratio_text(*ratio) : "-");
-  return markdown_line(steps) + markdown_line(ratios);
+  std::string text = markdown_line(steps) + markdown_line(ratios);
+  for (FittedRow& row : fitted) {
+    row.cells.insert(row.cells.begin(), {row.label, compressor});
+    text += markdown_line(row.cells);
+  }
+  return text;
 }
 
 std::string markdown_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
@@ -226,7 +232,7 @@ std::string markdown_matrix(std::span<const CaseRecord> cases, const StrategyVer
       for (const auto index : line.cases) cells.push_back(matrix_cell(verdict, index));
       text += markdown_line(cells);
     }
-    text += reference_lines(references);
+    text += reference_lines(references, fitted_rows(cases, references));
   }
   return text;
 }

@@ -57,8 +57,9 @@ StepMatrix::Line& line_of(StepMatrix& matrix, const std::string& label,
 }
 
 // A ratio of compressed gradients gives each compressor its own jobs, and so its own references.
-void add_references(StepMatrix& matrix, const StrategyVerdict& verdict,
-                    const ColumnsOfRankings& columns, const std::string& compressor) {
+void add_references(StepMatrix& matrix, std::span<const CaseRecord> cases,
+                    const StrategyVerdict& verdict, const ColumnsOfRankings& columns,
+                    const std::string& compressor) {
   const auto shares_a_job = [&](const std::string& earlier) {
     return std::ranges::any_of(verdict.rankings, [&](const JobRanking& own) {
       return own.compressor == compressor &&
@@ -71,6 +72,7 @@ void add_references(StepMatrix& matrix, const StrategyVerdict& verdict,
     StepMatrix::References& added = matrix.references.emplace_back();
     added.compute_alone_ns.resize(matrix.columns.size());
     added.ratios.resize(matrix.columns.size());
+    added.fitted.resize(matrix.columns.size());
   }
   StepMatrix::References& references = matrix.references.back();
   references.compressors.push_back(compressor);
@@ -78,7 +80,9 @@ void add_references(StepMatrix& matrix, const StrategyVerdict& verdict,
     if (verdict.rankings[k].compressor != compressor || !columns[k]) continue;
     auto& alone = references.compute_alone_ns[*columns[k]];
     auto& ratio = references.ratios[*columns[k]];
+    auto& fitted = references.fitted[*columns[k]];
     for (const std::size_t index : cases_in_table_order(verdict.rankings[k])) {
+      if (!fitted && cases[index].job.ratio_fit) fitted = index;
       if (!alone) alone = verdict.rows[index].compute_alone_ns;
       if (!ratio) ratio = verdict.rows[index].comm_ratio;
     }
@@ -99,6 +103,20 @@ bool has_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& v
   return predicts_a_run && step_matrix(cases, verdict).columns.size() == models.size();
 }
 
+std::vector<FittedRow> fitted_rows(std::span<const CaseRecord> cases,
+                                   const StepMatrix::References& references) {
+  FittedRow batches{.label = "batch"};
+  for (const auto index : references.fitted) {
+    const bool has_batch = index && cases[*index].job.batch > 0;
+    batches.cells.push_back(has_batch ? std::to_string(cases[*index].job.batch) : "-");
+  }
+  std::vector<FittedRow> rows{std::move(batches)};
+  std::erase_if(rows, [](const FittedRow& row) {
+    return std::ranges::count(row.cells, "-") == std::ssize(row.cells);
+  });
+  return rows;
+}
+
 StepMatrix step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   StepMatrix matrix;
   const ColumnsOfRankings columns = add_columns(matrix, cases, verdict);
@@ -113,7 +131,7 @@ StepMatrix step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict&
         line_of(matrix, verdict.rows[index].label, compressor).cases[*columns[k]] = index;
       }
     }
-    add_references(matrix, verdict, columns, compressor);
+    add_references(matrix, cases, verdict, columns, compressor);
   }
   return matrix;
 }

@@ -19,11 +19,13 @@ struct StepMatrix {
     std::string compressor;
     std::vector<std::optional<std::size_t>> cases;  ///< by column; nothing if the job lacks it
   };
-  /// What the steps of some jobs can be read against. Both vectors are by column.
+  /// What the steps of some jobs can be read against. The figures are by column.
   struct References {
     std::vector<std::string> compressors;  ///< those that share these jobs, in the lines' order
     std::vector<std::optional<Nanoseconds>> compute_alone_ns;
     std::vector<std::optional<double>> ratios;
+    /// A case of each job that was fitted to a ratio, for its batch and its link.
+    std::vector<std::optional<std::size_t>> fitted;
   };
   std::vector<std::string> columns;    ///< the names of the jobs
   std::vector<Line> lines;             ///< by compressor, and then in the order of their scores
@@ -36,6 +38,16 @@ inline constexpr const char* kComputeAloneLabel = "no communication";
 /// run, with one job for each model.
 [[nodiscard]] bool has_step_matrix(std::span<const CaseRecord> cases,
                                    const StrategyVerdict& verdict);
+
+/// A row that says how the jobs were fitted to their ratios.
+struct FittedRow {
+  const char* label;
+  std::vector<std::string> cells{};  ///< by column; "-" for a job without the figure
+};
+
+/// Leaves out a row that no job has a figure for.
+[[nodiscard]] std::vector<FittedRow> fitted_rows(std::span<const CaseRecord> cases,
+                                                 const StepMatrix::References& references);
 
 [[nodiscard]] StepMatrix step_matrix(std::span<const CaseRecord> cases,
                                      const StrategyVerdict& verdict);

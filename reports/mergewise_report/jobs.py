@@ -18,6 +18,7 @@ class Job:
     place: str  # The cluster, bandwidth, GPU and ranks, as far as they differ between jobs. It may be "".
     detail: str  # It tells the job from the others of its model, and may be "".
     sections: tuple[metrics.Section, ...]  # There is one for each compressor.
+    asked: str  # This is `detail` with the requested ratio, even if the job missed it.
 
     @property
     def number(self) -> int:
@@ -60,13 +61,15 @@ def jobs(result: Result) -> list[Job]:
         grouped.values(), firsts, _variants(firsts), _places(firsts), strict=True
     ):
         requested, missed = case.workload.requested_comm_ratio, case.row.missed_ratio
-        ratio = f"ratio {ratio_text(missed)}" if missed else f"ratio {requested:g}" if requested else ""
+        asked = f"ratio {requested:g}" if requested else ""
+        ratio = f"ratio {ratio_text(missed)}" if missed else asked
         found.append(
             Job(
                 f"{', '.join(filter(None, (_name(case), batch)))} {number}".rstrip(),
                 place,
                 ", ".join(filter(None, (ratio, batch, number, place))),
                 tuple(sorted(sections, key=lambda section: section.ranking.compressor != "none")),
+                ", ".join(filter(None, (asked, batch, number, place))),
             )
         )
     return [job for job in found if job.timed]

@@ -45,7 +45,7 @@ def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -
         against="",
         scores=[],
         models=[(name, len(list(same))) for name, same in groupby(job.name for job in firsts)],
-        columns=[(job.detail, links.get(job.number, "")) for job in firsts],
+        columns=[(job.asked, links.get(job.number, "")) for job in firsts],
         lines=lines,
         notes=["Compression counts as compute, so a slow step can hide 100 %."] * (compressors != ["none"])
         + options_notes(result.cases),
@@ -58,9 +58,9 @@ def _columns(jobs: Sequence[Job]) -> list[_Column]:
     columns: dict[tuple[str, str, int], _Column] = {}
     for job in jobs:
         for section in job.sections:
-            key = job.name, job.detail, section.ranking.compressor
+            key = job.name, job.asked, section.ranking.compressor
             namesakes[key] += 1
-            columns.setdefault((job.name, job.detail, namesakes[key]), []).append((job, section))
+            columns.setdefault((job.name, job.asked, namesakes[key]), []).append((job, section))
     return list(columns.values())
 
 
@@ -71,18 +71,25 @@ def _jobs_with(compressor: str | None, columns: Sequence[_Column]) -> dict[int, 
 
 
 def _references(compressor: str, columns: Sequence[_Column], is_shared: bool) -> list[Line]:
-    """Returns the step without communication and the ratio of the compressor's jobs."""
-    steps, ratios = [], []
+    """Returns the step without communication and the ratio of the compressor's jobs, and how they were fitted to it."""
+    steps, ratios, batches = [], [], []
     for column in columns:
         cases = [row.case for job in _jobs_with(compressor, [column]).values() for row in job.timed]
         alone = next(filter(None, (case.row.compute_alone_ns for case in cases)), None)
         ratio = next(filter(None, (case.row.comm_ratio for case in cases)), None)
         steps.append(Cell(duration(alone, 4, ("ms", 1e6))) if alone else Cell())
         ratios.append(Cell(ratio_text(ratio)) if ratio else Cell())
+        fitted = next((case.workload for case in cases if case.workload.requested_comm_ratio), None)
+        batches.append(Cell(f"{fitted.batch:,}") if fitted and fitted.batch else Cell())
     heading = "With any compressor" * is_shared
     return [
         Line(name="no communication", place="", tag="", scores=[], cells=steps, is_bound=True, heading=heading),
         Line(name="ratio", place="", tag="", scores=[], cells=ratios, is_bound=True),
+        *(
+            Line(name=name, place="", tag="", scores=[], cells=cells, is_bound=True)
+            for name, cells in (("batch", batches),)
+            if any(cell != Cell() for cell in cells)
+        ),
     ]
 
 

@@ -218,8 +218,12 @@ def test_a_network_that_is_too_fast_leads_to_a_run_on_the_same_gpus(run):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("gpus", [1, 8])
-def test_every_job_of_papers_real_reaches_its_ratio(run, gpus):
-    _, result = run(gpus, "h100", "papers_real")
+@pytest.mark.parametrize(("gpus", "model"), [(1, "h100"), (8, "h100"), (2, "t4")])
+def test_every_job_of_papers_real_reaches_its_ratio(run, gpus, model):
+    output, result = run(gpus, model, "papers_real")
+    assert "Each job has the median step in ms" in output
+    batches = [line.split()[1:] for line in output.splitlines() if line.startswith("batch ")]
+    assert {len(row) for row in batches} == {4}
+    assert {int(batch) for row in batches for batch in row} == {case["workload"]["batch"] for case in result["cases"]}
     assert len(result["cases"]) == 4 * 9
     assert all(case["workload"]["comm_ratio"] == pytest.approx(1, abs=0.1) for case in result["cases"])

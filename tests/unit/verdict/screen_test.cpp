@@ -249,5 +249,21 @@ TEST_F(OneScreen, AMeasurableGainIsNotCalledTheLowestMedian) {
   EXPECT_THAT(finding(), HasSubstr("optimal has the lowest median, at -25.0 %"));
 }
 
+TEST_F(OneScreen, AModelKeepsItsColumnIfARatioGivesEachCompressorAnotherBatch) {
+  for (const auto& [label, batch] : {std::pair("none", 4), {"topk", 32}}) {
+    compressor = label;
+    for (const char* name : {"a", "b"}) {
+      model = name;
+      for (const auto& [strategy, bucket] : {std::pair("ddp", 1U), {"wfbp", 2U}}) {
+        JobRecord& job = add(strategy, bucket, 100, 50, 25).job;
+        job.batch = model == "a" ? 8 : batch;
+        job.ratio_fit = RatioFit{.requested = 1, .by_batch = true, .compressor = label};
+      }
+    }
+  }
+  EXPECT_THAT(printed(), AllOf(ContainsRegex("a at ratio 1 +b at ratio 1\n"),
+                               ContainsRegex("\nbatch +8 +4\n.*With topk:.*\nbatch +8 +32\n")));
+}
+
 }  // namespace
 }  // namespace mergewise
