@@ -68,7 +68,7 @@ ExitCode print_result(const std::filesystem::path& path, const std::string& form
   if (format == "json") {
     fmt::print("{}\n", read_result_document(file).dump(2));
   } else if (is_row_format(format)) {
-    fmt::print("{}", case_rows(result.cases, result.verdict, format));
+    fmt::print("{}", case_rows(result, result.verdict, format));
   } else if (result.simulated) {
     fmt::print("{}", simulation_text(result, format != kSummary));
   } else {

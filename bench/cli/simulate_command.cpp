@@ -134,7 +134,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else if (is_row_format(arguments.format)) {
-    fmt::print("{}", case_rows(result.cases, result.verdict, arguments.format));
+    fmt::print("{}", case_rows(result, result.verdict, arguments.format));
   } else {
     *result.advice = with_plan_paths(std::move(*result.advice), directory.file("result"));
     ScreenPaths paths{.files = advice_files};

@@ -2,6 +2,7 @@
 #include "bench/plan/comm_ratio.hpp"
 
 #include "bench/cost/slowed_costs.hpp"
+#include "bench/plan/link_rate.hpp"
 #include "bench/plan/min_latency.hpp"
 #include "bench/plan/time_model.hpp"
 
@@ -89,6 +90,15 @@ bool needs_slower_link(const RatioFit& asked, const RatioTerms& terms, const Rat
   return rule.min_backward_ns > 0 && terms.ratio() &&
          terms.all_reduce_ns / asked.requested <
              std::max(rule.min_backward_ns, terms.shortest_backward_ns);
+}
+
+std::optional<double> counted_gbps(const RatioFit& fit, const Profile& profile,
+                                   int ranks_per_host) {
+  const RatioTerms terms = ratio_terms(profile, fit.of_compressed());
+  const auto [collectives, sent_bytes] = traffic_of(fit, profile, ranks_per_host);
+  const Nanoseconds sending = terms.all_reduce_ns - collectives * terms.latency_ns;
+  if (sent_bytes <= 0 || sending <= 0) return std::nullopt;
+  return 8 * sent_bytes / sending;
 }
 
 std::optional<SlowedLink> slow_link(const RatioFit& asked, const Profile& profile,

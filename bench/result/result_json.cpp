@@ -2,6 +2,7 @@
 // Adds the keys of result.json that follow from several parts of a result, and are never read.
 #include "bench/result/comparisons.hpp"
 #include "bench/result/facts.hpp"
+#include "bench/result/job_link.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/result_keys.hpp"
 #include "bench/result/trust.hpp"
@@ -58,6 +59,8 @@ json to_json(const Result& result) {
     const CaseRecord& record = result.cases[i];
     json& written = out["cases"][i];
     add_model_totals(written["workload"], model_totals(result, record));
+    if (const auto gbps = fitted_gbps(record, result.profiles))
+      written["workload"]["link_gbps"] = *gbps;
     if (!record.planned.plan.groups.empty())
       written["plan"]["group_bytes"] = bucket_sizes(result, record);
   }

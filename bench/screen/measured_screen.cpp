@@ -24,7 +24,7 @@ Screen measured_screen(const Result& first, const StepEvidence& evidence,
     return screen;
   }
   screen.tables = verdict.has_several_jobs()
-                      ? overview_tables(cases, verdict, output_columns())
+                      ? overview_tables(cases, first.profiles, verdict, output_columns())
                       : std::vector{one_job_table(evidence, verdict, skipped)};
   std::ranges::move(nccl_tables(evidence, verdict), std::back_inserter(screen.tables));
   std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
@@ -34,7 +34,7 @@ Screen measured_screen(const Result& first, const StepEvidence& evidence,
 
 Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   const CaseRecord& first = cases.front();
-  Screen screen{.tables = overview_tables(cases, verdict, output_columns()),
+  Screen screen{.tables = overview_tables(cases, {}, verdict, output_columns()),
                 .verdict = measured_verdict(StepEvidence(cases, true), verdict, DeviceKind::kCpu)};
   screen.conditions.device = "Simulated, nothing was run.";
   screen.conditions.job = fmt::format(

@@ -90,8 +90,8 @@ const char* matrix_title(VerdictBasis basis) {
              : "Each job has the median step in ms, and its hidden share:";
 }
 
-ScreenTable matrix_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
-                         const StepMatrix& matrix) {
+ScreenTable matrix_table(std::span<const CaseRecord> cases, const Profiles& profiles,
+                         const StrategyVerdict& verdict, const StepMatrix& matrix) {
   ScreenTable table{.title = matrix_title(verdict.basis),
                     .columns = {{.heading = "strategy", .kind = ColumnKind::kText}}};
   for (const std::string& job : matrix.columns)
@@ -119,9 +119,9 @@ ScreenTable matrix_table(std::span<const CaseRecord> cases, const StrategyVerdic
     for (const StepMatrix::References& references : matrix.references) {
       if (!ends_compressor || references.compressors.back() != line.compressor) continue;
       if (references.compressors.size() > 1) table.groups.emplace_back();
-      std::ranges::move(
-          reference_rows(references, fitted_rows(cases, references), table.columns.size()),
-          std::back_inserter(table.groups.back().rows));
+      std::ranges::move(reference_rows(references, fitted_rows(cases, profiles, references),
+                                       table.columns.size()),
+                        std::back_inserter(table.groups.back().rows));
     }
   }
   return table;
@@ -158,17 +158,23 @@ ScreenRow job_row(std::span<const CaseRecord> cases, const StrategyVerdict& verd
 }
 
 // A compressor that is not the first is in the table only if it has no scores.
-ScreenTable jobs_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+ScreenTable jobs_table(std::span<const CaseRecord> cases, const Profiles& profiles,
+                       const StrategyVerdict& verdict) {
   const bool has_baselines = std::ranges::any_of(
       verdict.rankings, [](const JobRanking& ranking) { return ranking.baseline.has_value(); });
   ScreenTable table{.columns = {{.heading = "job", .kind = ColumnKind::kText},
                                 {.heading = "ratio", .terms = {ratio_term(cases)}}}};
+  const bool has_rates = std::ranges::any_of(
+      cases, [](const CaseRecord& record) { return fitted_latency(record).has_value(); });
+  if (has_rates)
+    table.columns.push_back({.heading = "link\nGbit/s", .kind = ColumnKind::kOptional});
   if (has_baselines) {
     table.columns.push_back({.heading = "DDP ms"});
     table.columns.push_back(
         {.heading = "hidden", .kind = ColumnKind::kOptional, .terms = {Term::kHidden}});
   }
-  table.columns.push_back({.heading = "lowest median", .kind = ColumnKind::kText});
+  table.columns.push_back(
+      {.heading = has_rates ? "lowest\nmedian" : "lowest median", .kind = ColumnKind::kText});
   table.columns.push_back({.heading = "step ms"});
   table.columns.push_back({.heading = "hidden", .terms = {Term::kHidden}});
   if (has_baselines) table.columns.push_back({.heading = "vs DDP"});
@@ -176,8 +182,11 @@ ScreenTable jobs_table(std::span<const CaseRecord> cases, const StrategyVerdict&
     if (!table.groups.empty() && headline.rule == Headline::Rule::kScore) continue;
     RowGroup group{.heading = group_heading(headline.compressor)};
     for (const JobRanking& ranking : verdict.rankings) {
-      if (ranking.compressor == headline.compressor && !ranking.rows.empty())
-        group.rows.push_back(job_row(cases, verdict, ranking, has_baselines));
+      if (ranking.compressor != headline.compressor || ranking.rows.empty()) continue;
+      ScreenRow& row = group.rows.emplace_back(job_row(cases, verdict, ranking, has_baselines));
+      if (!has_rates) continue;
+      const auto gbps = fitted_gbps(cases[ranking.rows.front().index], profiles);
+      row.cells.insert(row.cells.begin() + 2, gbps ? rate_text(*gbps) : "-");
     }
     table.groups.push_back(std::move(group));
   }
@@ -242,7 +251,8 @@ ScreenTable score_table(std::span<const CaseRecord> cases, const StrategyVerdict
 }  // namespace
 
 std::vector<ScreenTable> overview_tables(std::span<const CaseRecord> cases,
-                                         const StrategyVerdict& verdict, std::size_t width) {
+                                         const Profiles& profiles, const StrategyVerdict& verdict,
+                                         std::size_t width) {
   const StepMatrix matrix = step_matrix(cases, verdict);
   std::set<std::string> models;
   for (const CaseRecord& record : cases) {
@@ -251,12 +261,13 @@ std::vector<ScreenTable> overview_tables(std::span<const CaseRecord> cases,
   const bool lacks_scores = std::ranges::any_of(verdict.headlines, [](const Headline& headline) {
     return headline.rule != Headline::Rule::kScore;
   });
-  ScreenTable by_jobs = matrix_table(cases, verdict, matrix);
+  ScreenTable by_jobs = matrix_table(cases, profiles, verdict, matrix);
   // Without a headline, the other tables have no rows.
   if (verdict.headlines.empty() ||
       ((models.size() == matrix.columns.size() || lacks_scores) && fits(by_jobs, width)))
     return {std::move(by_jobs)};
-  std::vector<ScreenTable> tables{jobs_table(cases, verdict), score_table(cases, verdict)};
+  std::vector<ScreenTable> tables{jobs_table(cases, profiles, verdict),
+                                  score_table(cases, verdict)};
   if (tables.back().groups.empty()) tables.pop_back();
   return tables;
 }

@@ -36,6 +36,12 @@ std::string link_context(const RunSettings& settings, std::size_t hosts) {
                      link->ranks > 0 ? ", for " + counted(link->ranks, "rank") : "");
 }
 
+// Each job gets its batch and its rate later, so those are in its row.
+std::string min_latency_context(const RunConfig& config) {
+  const Nanoseconds latency = config.ratio_rule.min_latency_ns;
+  return latency > 0 ? human_time(latency) + " in every job with a ratio" : "";
+}
+
 // Lists the variables that steer NCCL, Gloo and the other libraries.
 std::string variables_context(const nlohmann::json& facts) {
   std::vector<std::string> variables;
@@ -61,6 +67,7 @@ std::map<std::string, std::string> machine_context(Testbed& testbed) {
       {"mergewise_compute", compute_context(settings)},
       {"mergewise_priority", settings.on_gpus() ? name_of(settings.config.compute.priority) : ""},
       {"mergewise_link", link_context(settings, layout.size())},
+      {"mergewise_min_latency", min_latency_context(settings.config)},
       {"mergewise_hosts", fmt::format("{} with {} ranks", counted(std::ssize(layout), "host"),
                                       fmt::join(layout, " + "))},
       {"mergewise_host_names", hosts_text(testbed.control.chosen_hosts())},

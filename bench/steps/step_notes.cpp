@@ -4,6 +4,7 @@
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
+#include "bench/result/job_link.hpp"
 #include "bench/steps/library_flags.hpp"
 
 #include <fmt/format.h>
@@ -13,7 +14,8 @@
 
 namespace mergewise {
 
-std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& row) {
+std::vector<std::string> label_words(const StepOutcome& outcome, const CaseRow& row) {
+  const CaseRecord& record = outcome.record;
   std::vector<std::string> words = row.flags.names();
   // The library chooses the number of steps, and the context has what holds for all cases.
   for (const char* flag : {"few_samples", "link_emulated", "one_host"}) std::erase(words, flag);
@@ -23,6 +25,9 @@ std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& ro
   }
   if (row.missed_ratio) words.push_back(fmt::format("missed_ratio:{:.2f}", *row.missed_ratio));
   if (row.link_slowed_by) words.push_back(fmt::format("link_slowed:{:.1f}x", *row.link_slowed_by));
+  if (outcome.link_gbps) words.push_back("link_gbps:" + rate_text(*outcome.link_gbps));
+  if (const auto latency = fitted_latency(record))
+    words.push_back(fmt::format("latency_us:{:.0f}", *latency / 1e3));
   if (row.time_scale.value_or(1) != 1)
     words.push_back(fmt::format("layers_scaled:{:.3g}x", row.time_scale.value()));
   if (record.job.ratio_fit && record.job.ratio_fit->by_batch)
@@ -35,16 +40,16 @@ void StepNotes::add_untimed(const std::string& name, const StepOutcome& outcome)
     fmt::print(stderr, "mergewise: {}: {}\n", name, outcome.text());
 }
 
-void StepNotes::add_timed(const std::string& name, const CaseRecord& record, const CaseRow& row,
-                          bool is_fitted) {
+void StepNotes::add_timed(const std::string& name, const StepOutcome& outcome, const CaseRow& row) {
+  const CaseRecord& record = outcome.record;
   Timed& timed = timed_[name];
   // The library first tries fewer steps, and reports none of those tries.
   if (timed.steps != record.timed.samples_ns.size()) {
     timed = {.plan_hash = record.planned.hash,
-             .is_fitted = is_fitted,
+             .is_fitted = outcome.is_fitted,
              .steps = record.timed.samples_ns.size()};
   }
-  for (const std::string& word : label_words(record, row)) add_if_new(timed.words, word);
+  for (const std::string& word : label_words(outcome, row)) add_if_new(timed.words, word);
   for (const Finding& finding : record.set.findings) warn(finding.sentence());
   if (!record.outcome.not_used.empty())
     warn(fmt::format("In {}: {}.", name, record.outcome.not_used));

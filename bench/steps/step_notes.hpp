@@ -15,17 +15,15 @@
 namespace mergewise {
 
 /// Returns the words that end a timed case's row: its flags, and how it was fitted to a ratio.
-[[nodiscard]] std::vector<std::string> label_words(const CaseRecord& record, const CaseRow& row);
+[[nodiscard]] std::vector<std::string> label_words(const StepOutcome& outcome, const CaseRow& row);
 
 /// All names are those of step_names().
 class StepNotes {
  public:
   /// Keeps the reason, and prints it to standard error the first time.
   void add_untimed(const std::string& name, const StepOutcome& outcome);
-  /// Keeps the plan and the label, and prints each new warning to standard error. `is_fitted` says
-  /// that this run adjusted the job to a ratio.
-  void add_timed(const std::string& name, const CaseRecord& record, const CaseRow& row,
-                 bool is_fitted);
+  /// Keeps the plan and the label, and prints each new warning to standard error.
+  void add_timed(const std::string& name, const StepOutcome& outcome, const CaseRow& row);
 
   [[nodiscard]] bool lacks_times(const std::string& name) const { return untimed_.contains(name); }
   /// Returns the words of all repetitions of a timed case.

@@ -4,6 +4,7 @@
 #include "bench/measure/run/benchmark_set.hpp"
 #include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/stop_signals.hpp"
+#include "bench/result/job_link.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/backend/machines.hpp"
 #include "bench/steps/step_cases.hpp"
@@ -116,8 +117,10 @@ StepOutcome StepReplay::replay(std::size_t index, std::int64_t steps) {
     loaded.timed.warm_up({});
   }
   const Samples samples = take_samples(loaded, steps);
-  return {.record = records.cases(samples.benchmark, samples.clocks).at(0),
-          .is_fitted = is_fitted_anew(*planned.asked.job)};
+  StepOutcome outcome{.record = records.cases(samples.benchmark, samples.clocks).at(0),
+                      .is_fitted = is_fitted_anew(*planned.asked.job)};
+  outcome.link_gbps = fitted_gbps(outcome.record, planned.costs.profile);
+  return outcome;
 }
 
 // Blocks keep the ranks within their timeout, and let a signal stop a long measurement.

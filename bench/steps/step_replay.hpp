@@ -18,9 +18,10 @@ struct StepOutcome {
     kFailed,
   };
   Kind kind = Kind::kTimed;
-  std::string reason{};    ///< why there are no times
-  CaseRecord record{};     ///< of a timed case, with the steps of this request only
-  bool is_fitted = false;  ///< This run adjusted the timed case's job to a ratio.
+  std::string reason{};               ///< why there are no times
+  CaseRecord record{};                ///< of a timed case, with the steps of this request only
+  bool is_fitted = false;             ///< This run adjusted the timed case's job to a ratio.
+  std::optional<double> link_gbps{};  ///< of a timed case with a ratio
 
   /// Words why there are no times.
   [[nodiscard]] std::string text() const;

@@ -32,7 +32,8 @@ struct StepRequest {
 enum class StepsEnd { kFine, kAllSkipped, kCaseFailed, kOutputLost };
 
 // The library's CSV needs the same counters in every row.
-void report_steps(benchmark::State& state, const CaseRecord& record, const CaseRow& row) {
+void report_steps(benchmark::State& state, const StepOutcome& outcome, const CaseRow& row) {
+  const CaseRecord& record = outcome.record;
   auto sample = record.timed.samples_ns.begin();
   for ([[maybe_unused]] auto step : state) state.SetIterationTime(*sample++ / 1e9);
   if (!sends_nothing(record.outcome.flags)) {
@@ -40,7 +41,7 @@ void report_steps(benchmark::State& state, const CaseRecord& record, const CaseR
     state.counters["exposed_ms"] = record.recorded.breakdown.value().exposed_ns / 1e6;
   }
   state.counters["buckets"] = static_cast<double>(row.buckets.at(0));
-  state.SetLabel(join(label_words(record, row), " "));
+  state.SetLabel(join(label_words(outcome, row), " "));
 }
 
 // Rank 0's side, which the library drives.
@@ -89,8 +90,8 @@ class Leader {
       return;
     }
     const CaseRow row = rows_of(StepEvidence({&outcome.record, 1}, false)).at(0);
-    notes_.add_timed(names_[index], outcome.record, row, outcome.is_fitted);
-    report_steps(state, outcome.record, row);
+    notes_.add_timed(names_[index], outcome, row);
+    report_steps(state, outcome, row);
   }
 
   Testbed& testbed_;

@@ -156,7 +156,8 @@ std::string markdown_line(const std::vector<std::string>& cells) {
   return "| " + join(cells, " | ") + " |\n";
 }
 
-RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
+RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict,
+                        const Profiles& profiles) {
   const CaseRecord& record = own.record;
   const CaseRow& row = own.row;
   std::string step = own.step_ns ? in_ms(*own.step_ns) : "-";
@@ -170,6 +171,10 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict) 
   if (!row.distrust.empty()) remarks.emplace_back("do not trust this time");
   std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
   std::ranges::move(adaptation_remarks(row), std::back_inserter(remarks));
+  if (const auto gbps = fitted_gbps(record, profiles))
+    remarks.push_back(rate_text(*gbps) + " Gbit/s");
+  if (const auto latency = fitted_latency(record))
+    remarks.push_back(human_time(*latency) + " of latency");
   if (row.default_density) remarks.push_back(fmt::format("density={}", *row.default_density));
   if (!record.choice.sweep.empty()) remarks.push_back("NCCL: " + record.choice.sweep);
   if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));
@@ -213,9 +218,11 @@ std::string reference_lines(const StepMatrix::References& references,
   return text;
 }
 
-std::string markdown_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+std::string markdown_matrix(std::span<const CaseRecord> cases, const Profiles& profiles,
+                            const StrategyVerdict& verdict) {
   const StepMatrix matrix = step_matrix(cases, verdict);
   const std::string densities = densities_text(cases, verdict.rows);
+  const std::string latency = fitted_latency_text(cases);
   if (matrix.lines.empty()) return "";
   std::vector<std::string> header{"strategy", "compressor"};
   for (const std::string& name : matrix.columns) header.push_back(markdown_text(name));
@@ -223,6 +230,7 @@ std::string markdown_matrix(std::span<const CaseRecord> cases, const StrategyVer
       "\nEach cell has the step time, and the share of the communication that is hidden behind "
       "compute. Compression counts as compute, so a slow step can hide 100 %. The ratio is the "
       "time to send a job's gradients at once, divided by its backward pass." +
+      (latency.empty() ? "" : " The jobs with a ratio have " + latency + " of latency.") +
       (densities.empty() ? "" : " " + densities) + "\n\n" + markdown_line(header) +
       markdown_line(std::vector<std::string>(header.size(), "---"));
   for (const StepMatrix::References& references : matrix.references) {
@@ -232,15 +240,16 @@ std::string markdown_matrix(std::span<const CaseRecord> cases, const StrategyVer
       for (const auto index : line.cases) cells.push_back(matrix_cell(verdict, index));
       text += markdown_line(cells);
     }
-    text += reference_lines(references, fitted_rows(cases, references));
+    text += reference_lines(references, fitted_rows(cases, profiles, references));
   }
   return text;
 }
 
 }  // namespace
 
-std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+std::string case_rows(const Result& result, const StrategyVerdict& verdict,
                       const std::string& format) {
+  const std::span<const CaseRecord> cases = result.cases;
   const bool is_csv = format == "csv";
   std::string text;
   const auto add_line = [&](const std::vector<std::string>& cells) {
@@ -253,7 +262,8 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
       add_printed_times(own, verdict.basis);
       std::vector<std::string> header;
       std::vector<std::string> cells;
-      for (auto& [name, cell] : (is_csv ? csv_cells : markdown_cells)(own, verdict)) {
+      for (auto& [name, cell] :
+           is_csv ? csv_cells(own, verdict) : markdown_cells(own, verdict, result.profiles)) {
         header.emplace_back(name);
         cells.push_back(std::move(cell));
       }
@@ -276,7 +286,7 @@ std::string case_rows(std::span<const CaseRecord> cases, const StrategyVerdict& 
   }
   // The table of the cases comes first, because scripts read it from the first line on.
   if (is_csv || !has_step_matrix(cases, verdict)) return text;
-  return text + markdown_matrix(cases, verdict);
+  return text + markdown_matrix(cases, result.profiles, verdict);
 }
 
 }  // namespace mergewise

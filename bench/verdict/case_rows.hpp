@@ -4,7 +4,6 @@
 
 #include "bench/result/result.hpp"
 
-#include <span>
 #include <string>
 
 namespace mergewise {
@@ -14,10 +13,10 @@ namespace mergewise {
   return format == "csv" || format == "markdown";
 }
 
-/// The rows, steps and changes are the verdict's. For pooled launches, `cases` are those of the
+/// The rows, steps and changes are the verdict's. For pooled launches, `result` is that of the
 /// first. The columns of the CSV have the names and units of those in the exported cases.csv.
 /// The Markdown of a run with several models ends in its table of strategies by models.
-[[nodiscard]] std::string case_rows(std::span<const CaseRecord> cases,
-                                    const StrategyVerdict& verdict, const std::string& format);
+[[nodiscard]] std::string case_rows(const Result& result, const StrategyVerdict& verdict,
+                                    const std::string& format);
 
 }  // namespace mergewise

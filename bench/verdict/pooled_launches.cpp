@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/verdict/decide.hpp"
@@ -105,7 +106,7 @@ nlohmann::json fitted_ranges(std::span<const StoredLaunch> launches, std::size_t
     values["batch"].push_back(static_cast<double>(record.job.batch));
     values["time_scale"].push_back(record.job.ratio_fit->time_scale);
     values["link_slowed_by"].push_back(
-        record.job.ratio_fit->slowed ? record.job.ratio_fit->slowed->factor : 1);
+        changes_link_rate(*record.job.ratio_fit) ? record.job.ratio_fit->slowed->factor : 1);
   }
   nlohmann::json ranges = nlohmann::json::object();
   for (const auto& [key, all] : values) {

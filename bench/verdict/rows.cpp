@@ -8,6 +8,7 @@
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/plan/messages.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/strategies/ddp.hpp"
@@ -245,7 +246,7 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
     const CaseRecord& record = evidence.cases(launch)[index];
     add_launch(row, record);
     const auto& fit = record.job.ratio_fit;
-    if (fit && fit->slowed) slowed.push_back(fit->slowed->factor);
+    if (fit && changes_link_rate(*fit)) slowed.push_back(fit->slowed->factor);
     if (fit && !fit->by_batch) scaled.push_back(fit->time_scale);
   }
   row.link_slowed_by = mean_factor(slowed, evidence.launches());

@@ -103,14 +103,17 @@ bool has_step_matrix(std::span<const CaseRecord> cases, const StrategyVerdict& v
   return predicts_a_run && step_matrix(cases, verdict).columns.size() == models.size();
 }
 
-std::vector<FittedRow> fitted_rows(std::span<const CaseRecord> cases,
+std::vector<FittedRow> fitted_rows(std::span<const CaseRecord> cases, const Profiles& profiles,
                                    const StepMatrix::References& references) {
   FittedRow batches{.label = "batch"};
+  FittedRow rates{.label = "link Gbit/s"};
   for (const auto index : references.fitted) {
     const bool has_batch = index && cases[*index].job.batch > 0;
     batches.cells.push_back(has_batch ? std::to_string(cases[*index].job.batch) : "-");
+    const auto gbps = index ? fitted_gbps(cases[*index], profiles) : std::nullopt;
+    rates.cells.push_back(gbps ? rate_text(*gbps) : "-");
   }
-  std::vector<FittedRow> rows{std::move(batches)};
+  std::vector<FittedRow> rows{std::move(batches), std::move(rates)};
   std::erase_if(rows, [](const FittedRow& row) {
     return std::ranges::count(row.cells, "-") == std::ssize(row.cells);
   });

@@ -2,6 +2,7 @@
 // Lays out a run of several models as one table of strategies by jobs, for all its compressors.
 #pragma once
 
+#include "bench/result/job_link.hpp"
 #include "bench/result/result.hpp"
 
 #include <optional>
@@ -47,6 +48,7 @@ struct FittedRow {
 
 /// Leaves out a row that no job has a figure for.
 [[nodiscard]] std::vector<FittedRow> fitted_rows(std::span<const CaseRecord> cases,
+                                                 const Profiles& profiles,
                                                  const StepMatrix::References& references);
 
 [[nodiscard]] StepMatrix step_matrix(std::span<const CaseRecord> cases,

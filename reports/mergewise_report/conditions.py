@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Says in one line whether the compute and the link of a run were real, simulated or emulated."""
 
+from collections.abc import Sequence
 from pathlib import PurePosixPath
 
 from mergewise_report import metrics
-from mergewise_report.results import Result
+from mergewise_report.results import Case, Result
+from mergewise_report.units import NBSP, duration, rate
+
+_ALIKE = 0.95  # Latencies within this factor count as one.
 
 
 def has_real_compute(result: Result) -> bool:
@@ -38,6 +42,20 @@ def _simulated_layers(result: Result) -> str:
     return f"simulated (the layers only wait for the {PurePosixPath(gpu).stem.upper()}'s times)"
 
 
+def _fitted_link(cases: Sequence[Case]) -> str:
+    """A verdict holds for the latency and the rates that the jobs with a ratio had."""
+    latencies = [case.workload.link_latency_ns for case in cases if case.workload.link_latency_ns]
+    rates = sorted(case.workload.link_gbps for case in cases if case.workload.link_gbps)
+    figures = []
+    if rates:
+        figures.append(f"{' to '.join(dict.fromkeys((rate(rates[0]), rate(rates[-1]))))}{NBSP}Gbit/s")
+    if latencies:
+        least = f"{duration(min(latencies))} to " * (min(latencies) < _ALIKE * max(latencies))
+        figures.append(f"{least}{duration(max(latencies))} of latency")
+    scope = " in the jobs with a ratio" * (not all(case.workload.requested_comm_ratio for case in cases))
+    return f", with {' and '.join(figures)}{scope}" if figures else ""
+
+
 def _real_parts(result: Result) -> str:
     cases = [case for case in result.cases if metrics.is_timed(case)]
     if result.simulated or not cases:
@@ -54,7 +72,8 @@ def _real_parts(result: Result) -> str:
         link += ", at a rate that follows the batch"
     elif factors:
         low, high = f"{min(factors):,.2f}", f"{max(factors):,.2f}"
-        link += f", and slowed {low if low == high else f'{low} to {high}'} times"
+        link += f", and slowed {low} times" if low == high else ", and slowed"
         link += " in some jobs" * (len(factors) < len(cases))
+    link += _fitted_link(cases)
     layers = "real GEMMs" if has_real_compute(result) else _simulated_layers(result)
     return f"Compute: {layers}.{' Compressors: simulated.' * has_simulated_compressors(result)} Link: {link}."

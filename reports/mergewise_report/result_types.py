@@ -11,6 +11,7 @@ from mergewise_report.predicted_parts import PredictedParts
 from mergewise_report.rows import CaseRow
 from mergewise_report.spans import Span
 from mergewise_report.stored_labels import Communicator
+from mergewise_report.units import NBSP, rate
 from mergewise_report.verdict import Needs, Verdict
 
 DEFAULT_NAME = "DDP's default"
@@ -39,6 +40,17 @@ class Workload:
     time_scale: float | None = None  # The simulated layer times were multiplied by it, to reach that ratio.
     ratio_of: str = ""  # The ratio counts the message of this compressor, which thus has a job of its own.
     slowed_link: SlowedLink | None = None
+    link_gbps: float | None = None  # The rate of its link with any waits, if it was measured at a ratio.
+    link_latency_ns: float | None = None  # and the latency
+
+    @property
+    def link_rate_text(self) -> str:
+        return f"{rate(self.link_gbps)}{NBSP}Gbit/s" if self.link_gbps else ""
+
+    @property
+    def rate_factor(self) -> float | None:
+        """The factor of a link that got another rate, and not just a longer latency."""
+        return self.slowed_link.factor if self.slowed_link and self.slowed_link.ns_per_byte else None
 
     @property
     def title(self) -> str:

@@ -111,7 +111,7 @@ def _case(node):
     compressor = node["compressor"].text("none") or "none"
     compression = _optional(node.get("compression"), wire.compression)  # A case without a plan has none.
     return Case(
-        workload=_workload(node["workload"]),
+        workload=_workload(node),
         strategy=node["strategy"].required_text(),
         options=node["options"].as_given(),
         compressor=compressor,
@@ -189,7 +189,9 @@ def _numbers(node):
     return tuple(v for v in (n.number() for n in node.items()) if v is not None)
 
 
-def _workload(node):
+def _workload(case):
+    node = case["workload"]
+    gbps, latency_ns = _fitted_link(case)
     return Workload(
         name=node["name"].required_text(),
         batch=node["batch"].whole(),
@@ -205,7 +207,18 @@ def _workload(node):
         time_scale=node.get("time_scale").number(),
         ratio_of=node.get("ratio_of").text(),
         slowed_link=_slowed_link(node.get("slowed_link")),
+        link_gbps=gbps,
+        link_latency_ns=latency_ns,
     )
+
+
+def _fitted_link(case: Node) -> tuple[float | None, float | None]:
+    """Returns the rate and the latency of a measured job with a ratio. Older results lack the rate of a real link."""
+    if case["workload"].get("requested_comm_ratio").is_null() or case.get("summary").is_null():
+        return None, None
+    if link := _optional(case["link"], _link):
+        return link.gbps, link.a_us and link.a_us * 1e3
+    return case["workload"].get("link_gbps").number(), case.get("collective_latency_ns").number()
 
 
 def _slowed_link(node: Node) -> SlowedLink | None:

@@ -12,7 +12,7 @@ from mergewise_report.matrix_view import MAX_JOBS, Cell, Line, Matrix, job_cell,
 from mergewise_report.metrics import Row, Section
 from mergewise_report.results import Result
 from mergewise_report.rows import ratio_text, slowdown_remark
-from mergewise_report.units import NBSP, duration
+from mergewise_report.units import NBSP, duration, rate
 from mergewise_report.verdict import Needs
 
 _LINK_OF_A_RUN = "emulated link"  # A prediction of a run has this `cluster`.
@@ -72,7 +72,7 @@ def _jobs_with(compressor: str | None, columns: Sequence[_Column]) -> dict[int, 
 
 def _references(compressor: str, columns: Sequence[_Column], is_shared: bool) -> list[Line]:
     """Returns the step without communication and the ratio of the compressor's jobs, and how they were fitted to it."""
-    steps, ratios, batches = [], [], []
+    steps, ratios, batches, rates = [], [], [], []
     for column in columns:
         cases = [row.case for job in _jobs_with(compressor, [column]).values() for row in job.timed]
         alone = next(filter(None, (case.row.compute_alone_ns for case in cases)), None)
@@ -81,13 +81,14 @@ def _references(compressor: str, columns: Sequence[_Column], is_shared: bool) ->
         ratios.append(Cell(ratio_text(ratio)) if ratio else Cell())
         fitted = next((case.workload for case in cases if case.workload.requested_comm_ratio), None)
         batches.append(Cell(f"{fitted.batch:,}") if fitted and fitted.batch else Cell())
+        rates.append(Cell(rate(fitted.link_gbps)) if fitted and fitted.link_gbps else Cell())
     heading = "With any compressor" * is_shared
     return [
         Line(name="no communication", place="", tag="", scores=[], cells=steps, is_bound=True, heading=heading),
         Line(name="ratio", place="", tag="", scores=[], cells=ratios, is_bound=True),
         *(
             Line(name=name, place="", tag="", scores=[], cells=cells, is_bound=True)
-            for name, cells in (("batch", batches),)
+            for name, cells in (("batch", batches), ("link Gbit/s", rates))
             if any(cell != Cell() for cell in cells)
         ),
     ]

@@ -109,6 +109,11 @@ def size(count, units=_BINARY):
     return number(count, 3, 0) + NBSP + "B"
 
 
+def rate(gbps: float) -> str:
+    """Formats Gbit/s without the unit, as the binary does."""
+    return f"{gbps:.3g}" if gbps < 100 else f"{gbps:.0f}"
+
+
 def binary_size(count):
     """Bytes in binary units where they come out even (25 MiB), else in decimal ones. Stored case names have it."""
     for name, scale in _BINARY:

@@ -68,7 +68,9 @@ def test_a_short_form_verifies_and_measures_the_three_papers(program: Any, tmp_p
     cases = result_of(tmp_path)["cases"]
     assert {(case["compressor"].split()[0], case["strategy"]) for case in cases} == CASES
     assert all(case["verified"] and case["samples_ns"] and case["workload"]["slowed_link"] for case in cases)
-    assert "Compute: real GEMMs. Link: real, within one host, and slowed." in done.stdout
+    assert re.search(
+        r"Compute: real GEMMs\. Link: real, within one host, and slowed, with .*s of latency\.", done.stdout
+    )
     (searched,) = (case for case in cases if case.get("probes"))
     assert searched["strategy"] == "mergecomp" and "search_cut_short" not in searched["flags"]
     assert re.search(r"searching for mergecomp: \d+ candidates timed, the best gains [\d.]+ % on one", done.stderr)

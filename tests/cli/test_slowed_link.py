@@ -5,6 +5,7 @@ import json
 from pathlib import Path
 
 import pytest
+from page_text import page_of
 from processes import result_of
 
 pytestmark = pytest.mark.gated
@@ -63,6 +64,28 @@ def test_an_emulated_link_gets_a_lower_rate_unless_it_is_slow_enough(program, co
     assert "slowed_link" not in untouched["workload"] and untouched["link"]["gbps"] == 0.1
     assert untouched["workload"]["backward_ns"] > 100e6
     assert slowed["link"]["gbps"] < 0.1 and slowed["workload"]["backward_ns"] == pytest.approx(40e6)
+
+
+def outputs(program, tmp_path):
+    forms = [program.run("report", "out/small", "--format", form).stdout for form in ("summary", "markdown")]
+    return [" ".join(text.split()) for text in (*forms, page_of(tmp_path / "out/small/result.json"))]
+
+
+def test_every_output_has_the_latency_and_the_rate_of_a_real_link(program, config, tmp_path):
+    case = program.json("run", config(4, min_latency="30ms"), "--json")["cases"][0]
+    job = case["workload"]
+    # Each of two ranks sends all bytes once.
+    assert job["link_gbps"] == pytest.approx(8 * job["bytes"] / (4 * job["backward_ns"] - 30e6), rel=0.02)
+    for text in outputs(program, tmp_path):
+        assert "30.0 ms of latency" in text and f"{job['link_gbps']:.3g} Gbit/s" in text
+
+
+def test_a_link_that_only_gets_the_latency_is_not_called_slowed(program, config, tmp_path):
+    result = program.json("run", config(0.5, min_latency="20ms", link={"a_us": 30, "gbps": 0.1}), "--json")
+    assert result["cases"][0]["workload"]["slowed_link"]["factor"] > 1
+    for text in outputs(program, tmp_path):
+        assert "20.0 ms of latency" in text and "0.1 Gbit/s" in text
+        assert "link slowed" not in text and "and slowed" not in text
 
 
 @pytest.mark.parametrize("command", ["run", "simulate"])

@@ -201,11 +201,14 @@ def test_an_early_failure_leaves_no_whole_file_of_the_night_before(steps, make_c
 
 
 def test_a_job_with_a_ratio_says_how_it_was_fitted(steps, make_config, tmp_path):
-    config = make_config(strategies=["single"], min_backward="10ms")
+    config = make_config(strategies=["single"], min_backward="10ms", min_latency="500us")
     steps.run(config, "--comm-ratio", 2, QUICK, "--benchmark_out=s.json")
     document = strict((tmp_path / "s.json").read_text())
     (row,) = document["benchmarks"]
     assert "link_slowed:" in row["label"] and document["mergewise_cases"][row["name"]]["fitted"]
+    figures = dict(word.split(":") for word in row["label"].split() if ":" in word)
+    assert float(figures["link_gbps"]) > 0 and float(figures["latency_us"]) >= 475
+    assert document["context"]["mergewise_min_latency"].startswith("500.0 us")
 
 
 def test_one_rank_hides_nothing_and_says_so(steps, make_config):

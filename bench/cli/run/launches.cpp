@@ -53,8 +53,7 @@ void print_pooled(const PooledLaunches& pooled, const LaunchesOutput& output,
   const std::string& format = output.format;
   if (format != "table") print_notes(pooled.notes);
   if (is_row_format(format)) {
-    fmt::print(standard_output(), "{}",
-               case_rows(pooled.results.front().cases, pooled.verdict, format));
+    fmt::print(standard_output(), "{}", case_rows(pooled.results.front(), pooled.verdict, format));
     return;
   }
   fmt::print(

@@ -64,7 +64,7 @@ ExitCode conclude(const ResultWriter& writer, const SessionOptions& options) {
     fmt::print(standard_output(), "{}\n", to_json(result).dump(2));
   } else if (is_row_format(options.format)) {
     fmt::print(options.is_one_of_launches ? stderr : standard_output(), "{}",
-               case_rows(result.cases, result.verdict, options.format));
+               case_rows(result, result.verdict, options.format));
     fmt::print(stderr, "{}", writer.files_text());
   } else if (!is_pooled_later || options.verbose) {
     fmt::print("{}", table_output(result, writer, options));

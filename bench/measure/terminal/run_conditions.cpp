@@ -5,7 +5,9 @@
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/measure/terminal/device_line.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/result/case_labels.hpp"
+#include "bench/result/job_link.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
 
@@ -25,13 +27,17 @@ bool is_slowed(const CaseRecord& record) {
   return record.job.ratio_fit && record.job.ratio_fit->slowed;
 }
 
+bool has_other_rate(const CaseRecord& record) {
+  return record.job.ratio_fit && changes_link_rate(*record.job.ratio_fit);
+}
+
 std::string link_phrase(const std::vector<CaseRecord>& cases) {
   const auto all_have = [&](std::initializer_list<Flag> flags) {
     return std::ranges::all_of(
         cases, [&](const CaseRecord& record) { return record.outcome.flags.has_any(flags); });
   };
   if (all_have({Flag::kOneRank})) return "none, since one rank sends nothing";
-  const auto slowed = std::ranges::count_if(cases, is_slowed);
+  const auto slowed = std::ranges::count_if(cases, has_other_rate);
   const bool sped_up = std::ranges::any_of(cases, [](const CaseRecord& record) {
     return is_slowed(record) && record.job.ratio_fit->slowed->factor < 1;
   });
@@ -47,6 +53,17 @@ std::string link_phrase(const std::vector<CaseRecord>& cases) {
   return (all_have({Flag::kOneRank, Flag::kOneHost}) ? "real, within one host"
                                                      : "real, between hosts") +
          remark;
+}
+
+// The latency decides how many buckets pay, so the line has it unless `phrase` has given it.
+std::string with_latency(const std::string& phrase, const std::vector<CaseRecord>& cases) {
+  const std::string latency = fitted_latency_text(cases);
+  if (latency.empty() || phrase.find(", " + latency + " of latency") != std::string::npos)
+    return phrase;
+  const bool all_have_ratios = std::ranges::all_of(
+      cases, [](const CaseRecord& record) { return record.job.ratio_fit.has_value(); });
+  return fmt::format("{}, with {} of latency{}", phrase, latency,
+                     all_have_ratios ? "" : " in the jobs with a ratio");
 }
 
 // Model files and profiles have their own times, and only a `model` gets those of a GPU.
@@ -74,7 +91,8 @@ std::string compute_and_link(const Result& result) {
       result.cases, [](const CaseRecord& record) { return record.set.compute.has_value(); });
   if (on_gpus != result.cases.end()) compute += " in " + on_gpus->set.compute.value().precision;
   return fmt::format("Compute: {}.{} Link: {}.", compute,
-                     simulated ? " Compressors: simulated." : "", link_phrase(result.cases));
+                     simulated ? " Compressors: simulated." : "",
+                     with_latency(link_phrase(result.cases), result.cases));
 }
 
 std::string range_of_factors(const std::vector<double>& values) {
@@ -137,16 +155,33 @@ std::string adaptation_sentence(const StrategyVerdict& verdict, const MeasuredJo
     changes.push_back("its layer times scaled by " + range_of_factors(scaled) + in_some(scaled));
   if (!slowed.empty()) {
     const bool is_sped_up = std::ranges::min(slowed) < 1;
-    changes.push_back((is_sped_up ? "its link at a rate that follows the batch"
-                                  : "its link slowed " + range_of_factors(slowed) + " times") +
-                      in_some(slowed));
+    // Over several jobs, the factors lie so far apart that only the rates mean something.
+    const std::string factor = slowed.size() == 1 ? " " + ratio_text(slowed[0]) + " times" : "";
+    changes.push_back(
+        (is_sped_up ? "its link at a rate that follows the batch" : "its link slowed" + factor) +
+        in_some(slowed));
   }
   if (changes.empty()) return "";
   return fmt::format(" To reach {}, the run had {}.", jobs.size() > 1 ? "the ratios" : "that ratio",
                      join(changes, ", and "));
 }
 
-std::string job_line(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+std::string rates_sentence(const Result& result) {
+  std::vector<double> rates;
+  std::set<std::string> seen;
+  for (const CaseRecord& record : result.cases) {
+    if (!is_timed(record) || !seen.insert(record.set.profile).second) continue;
+    if (const auto gbps = fitted_gbps(record, result.profiles)) rates.push_back(*gbps);
+  }
+  if (rates.empty()) return "";
+  const std::string least = rate_text(std::ranges::min(rates));
+  const std::string most = rate_text(std::ranges::max(rates));
+  return fmt::format(" The link then has {} Gbit/s.",
+                     least == most ? least : least + " to " + most);
+}
+
+std::string job_line(const Result& result, const StrategyVerdict& verdict) {
+  const std::span<const CaseRecord> cases = result.cases;
   MeasuredJobs jobs;
   for (const JobRanking& ranking : verdict.rankings) {
     if (!is_skipped(cases[ranking.cases.front()].job.ratio_fit))
@@ -168,7 +203,8 @@ std::string job_line(std::span<const CaseRecord> cases, const StrategyVerdict& v
   }
   const std::string densities = densities_text(cases, verdict.rows);
   return line + ranks_and_hosts(cases) + "." + ratio_sentence(cases, verdict) +
-         adaptation_sentence(verdict, jobs) + (densities.empty() ? "" : " " + densities) +
+         adaptation_sentence(verdict, jobs) + rates_sentence(result) +
+         (densities.empty() ? "" : " " + densities) +
          (verdict.launches > 1 ? fmt::format(" These are {} launches together.", verdict.launches)
                                : "");
 }
@@ -182,7 +218,7 @@ Conditions run_conditions(const Result& first, const StrategyVerdict& verdict) {
   device.pop_back();
   return {.device = std::move(device),
           .compute_and_link = compute_and_link(first),
-          .job = job_line(first.cases, verdict)};
+          .job = job_line(first, verdict)};
 }
 
 }  // namespace mergewise

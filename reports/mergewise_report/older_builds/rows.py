@@ -191,6 +191,6 @@ def _unlabeled(same: Sequence[Case], simulated: bool) -> CaseRow:
         hidden=_mean([_hidden(case, simulated) for case in same]),
         half_weights=same[0].workload.grad_dtype == "fp32" and same[0].gathered_dtype in ("bf16", "fp16"),
         missed_ratio=_missed_ratio(same),
-        link_slowed_by=_mean_factor([link.factor if (link := case.workload.slowed_link) else None for case in same]),
+        link_slowed_by=_mean_factor([case.workload.rate_factor for case in same]),
         time_scale=_mean_factor([case.workload.time_scale for case in same]),
     )
