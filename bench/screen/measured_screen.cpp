@@ -28,14 +28,16 @@ Screen measured_screen(const Result& first, const StepEvidence& evidence,
                       : std::vector{one_job_table(evidence, verdict, skipped)};
   std::ranges::move(nccl_tables(evidence, verdict), std::back_inserter(screen.tables));
   std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
-  screen.verdict = measured_verdict(evidence, verdict, device_of(first));
+  screen.verdict =
+      measured_verdict(evidence, verdict, device_of(first), number_footnotes(screen.tables));
   return screen;
 }
 
 Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   const CaseRecord& first = cases.front();
-  Screen screen{.tables = overview_tables(cases, {}, verdict, output_columns()),
-                .verdict = measured_verdict(StepEvidence(cases, true), verdict, DeviceKind::kCpu)};
+  Screen screen{.tables = overview_tables(cases, {}, verdict, output_columns())};
+  screen.verdict = measured_verdict(StepEvidence(cases, true), verdict, DeviceKind::kCpu,
+                                    number_footnotes(screen.tables));
   screen.conditions.device = "Simulated, nothing was run.";
   screen.conditions.job = fmt::format(
       "Jobs: {}, with {}{} on the config's link ({:.6g} Gbit/s, {} of latency){}. {}", verdict.jobs,

@@ -85,12 +85,13 @@ std::string conditions_block(const Conditions& conditions) {
   return fit_to_terminal(text);
 }
 
-std::string legend_block(const std::set<Term>& terms, const std::set<Footnote>& footnotes) {
+std::string legend_block(const std::set<Term>& terms, const FootnoteNumbers& footnotes) {
   std::string text;
   for (const Term term : terms) text += fmt::format("{}\n", meaning_of(term));
   std::vector<std::string> lines;
-  for (const Footnote footnote : footnotes) {
-    const std::string note = fmt::format("{} {}", marks_text({footnote}), meaning_of(footnote));
+  int number = 0;
+  for (const Footnote footnote : footnotes.in_order()) {
+    const std::string note = fmt::format("[{}] {}", ++number, meaning_of(footnote));
     const bool has_room =
         !lines.empty() && lines.back().size() + 2 + note.size() <= output_columns();
     if (has_room) {
@@ -150,12 +151,12 @@ std::string screen_text(const Screen& screen, const std::string& details) {
   std::vector<std::string> blocks{conditions_block(screen.conditions), details};
   while (blocks.back().ends_with("\n\n")) blocks.back().pop_back();
   std::set<Term> terms;
-  std::set<Footnote> footnotes;
+  FootnoteNumbers footnotes = screen.verdict.footnotes;
   for (const ScreenTable& table : screen.tables) {
-    PrintedTable printed = print_table(table, output_columns());
+    PrintedTable printed = print_table(table, output_columns(), footnotes);
     blocks.push_back(std::move(printed.text));
     terms.merge(printed.terms);
-    footnotes.merge(printed.footnotes);
+    footnotes = std::move(printed.footnotes);
   }
   blocks.push_back(legend_block(terms, footnotes));
   blocks.push_back(verdict_block(screen.verdict));

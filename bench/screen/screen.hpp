@@ -29,6 +29,7 @@ struct VerdictEntry {
 struct ScreenVerdict {
   std::string baseline{};  ///< what all its changes are against, or ""
   std::vector<VerdictEntry> entries{};
+  FootnoteNumbers footnotes{};  ///< The marks of its findings follow these, and so must the tables.
 };
 
 /// A kind belongs here only if it changes what the reader may believe about a printed number. The

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/screen/screen_table.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 
@@ -47,8 +48,8 @@ struct TableLayout {
   }
 };
 
-std::string row_marks(const ScreenRow& row) {
-  const std::string footnotes = marks_text(row.footnotes);
+std::string row_marks(const ScreenRow& row, FootnoteNumbers& numbers) {
+  const std::string footnotes = numbers.mark(row.footnotes);
   if (!row.is_distrusted) return footnotes;
   return footnotes.empty() ? "!" : "! " + footnotes;
 }
@@ -84,10 +85,11 @@ TableLayout widest_layout(const ScreenTable& table) {
     for (const std::string& line : placed.heading) make_room(placed, line);
     layout.columns.push_back(std::move(placed));
   }
+  FootnoteNumbers any;  // Every number has one digit.
   for (const RowGroup& group : table.groups) {
     for (const ScreenRow& row : group.rows) {
       for (std::size_t i = 0; i < row.cells.size(); ++i) make_room(layout.columns[i], row.cells[i]);
-      layout.marks = std::max(layout.marks, row_marks(row).size());
+      layout.marks = std::max(layout.marks, row_marks(row, any).size());
       if (row.bar) layout.bar = kLongestBar;
     }
   }
@@ -185,7 +187,8 @@ std::string header_text(const TableLayout& layout) {
   return lines_text(layout, cells, "");
 }
 
-std::string screen_row_text(const TableLayout& layout, const ScreenRow& row, std::size_t width) {
+std::string screen_row_text(const TableLayout& layout, const ScreenRow& row, std::size_t width,
+                            FootnoteNumbers& numbers) {
   std::vector<TextLines> cells;
   for (const PlacedColumn& placed : layout.columns) {
     if (placed.index >= row.cells.size()) continue;
@@ -203,7 +206,7 @@ std::string screen_row_text(const TableLayout& layout, const ScreenRow& row, std
     ending = row.bar ? bar_text(*row.bar, layout.bar) : "";
     ending.resize(layout.bar + kColumnGap, ' ');
   }
-  std::string text = lines_text(layout, cells, ending + row_marks(row));
+  std::string text = lines_text(layout, cells, ending + row_marks(row, numbers));
   for (const std::string& line : remark) {
     if (!line.empty()) text += std::string(kRemarkIndent, ' ') + line + "\n";
   }
@@ -212,18 +215,30 @@ std::string screen_row_text(const TableLayout& layout, const ScreenRow& row, std
 
 }  // namespace
 
-std::string marks_text(const std::set<Footnote>& footnotes) {
+std::string FootnoteNumbers::mark(const std::set<Footnote>& footnotes) {
+  for (const Footnote footnote : footnotes) add_if_new(marked_, footnote);
   std::vector<std::string> marks;
-  for (const Footnote footnote : footnotes)
-    marks.push_back(fmt::format("[{}]", static_cast<int>(footnote)));
+  for (std::size_t i = 0; i < marked_.size(); ++i) {
+    if (footnotes.contains(marked_[i])) marks.push_back(fmt::format("[{}]", i + 1));
+  }
   return join(marks, " ");
+}
+
+FootnoteNumbers number_footnotes(const std::vector<ScreenTable>& tables) {
+  FootnoteNumbers numbers;
+  for (const ScreenTable& table : tables) {
+    for (const RowGroup& group : table.groups) {
+      for (const ScreenRow& row : group.rows) numbers.mark(row.footnotes);
+    }
+  }
+  return numbers;
 }
 
 bool fits(const ScreenTable& table, std::size_t width) {
   return layout_of_whole_words(table, width).total() <= width;
 }
 
-PrintedTable print_table(const ScreenTable& table, std::size_t width) {
+PrintedTable print_table(const ScreenTable& table, std::size_t width, FootnoteNumbers numbers) {
   TableLayout layout = layout_of_whole_words(table, width);
   narrow_texts(layout, width, [](const PlacedColumn&) { return kLeastText; });
   PrintedTable printed{table.title.empty() ? "" : wrap_lines(table.title + "\n", width)};
@@ -235,14 +250,14 @@ PrintedTable print_table(const ScreenTable& table, std::size_t width) {
     if (&group != &table.groups.front()) printed.text += "\n";
     if (!group.heading.empty()) printed.text += wrap_lines(group.heading + "\n", width);
     for (const ScreenRow& row : group.rows) {
-      printed.text += screen_row_text(layout, row, width);
-      printed.footnotes.insert(row.footnotes.begin(), row.footnotes.end());
+      printed.text += screen_row_text(layout, row, width, numbers);
       for (const PlacedColumn& placed : layout.columns) {
         if (placed.index >= row.cells.size()) continue;
         if (const auto term = mark_of(placed, row.cells[placed.index])) printed.terms.insert(*term);
       }
     }
   }
+  printed.footnotes = std::move(numbers);
   return printed;
 }
 

@@ -29,14 +29,25 @@ enum class Term {
   kBar,
 };
 
-/// What a strategy asks of a training. A footnote has the same number in every output.
+/// What a strategy asks of a training.
 enum class Footnote {
-  kNoClipping = 1,
+  kNoClipping,
   kDeferUpdates,
   kOtherRuntime,
   kMixedPrecision,
   kBatchNorms,
   kFurtherOptions
+};
+
+/// Numbers the footnotes of one screen from 1, in the order in which they are first marked.
+class FootnoteNumbers {
+ public:
+  /// Returns marks such as "[1] [2]", and gives each new footnote the next number.
+  std::string mark(const std::set<Footnote>& footnotes);
+  [[nodiscard]] const std::vector<Footnote>& in_order() const { return marked_; }
+
+ private:
+  std::vector<Footnote> marked_;
 };
 
 /// These may end a cell of a column with Term::kHidden. They stand in the gap behind that column.
@@ -82,17 +93,17 @@ struct ScreenTable {
 
 struct PrintedTable {
   std::string text;
-  std::set<Term> terms{};  ///< of the columns that fitted
-  std::set<Footnote> footnotes{};
+  std::set<Term> terms{};       ///< of the columns that fitted
+  FootnoteNumbers footnotes{};  ///< the given ones, and the table's
 };
 
-/// Returns marks such as "[1] [4]".
-[[nodiscard]] std::string marks_text(const std::set<Footnote>& footnotes);
+[[nodiscard]] FootnoteNumbers number_footnotes(const std::vector<ScreenTable>& tables);
 
 /// Returns whether the table needs no word to be cut at this width.
 [[nodiscard]] bool fits(const ScreenTable& table, std::size_t width);
 
 /// To fit `width`, this drops the bars, then the optional columns, and then wraps the texts.
-[[nodiscard]] PrintedTable print_table(const ScreenTable& table, std::size_t width);
+[[nodiscard]] PrintedTable print_table(const ScreenTable& table, std::size_t width,
+                                       FootnoteNumbers numbers = {});
 
 }  // namespace mergewise

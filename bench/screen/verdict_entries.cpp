@@ -35,8 +35,9 @@ std::string at_change(const std::optional<StepChange>& change) {
 class EntryWriter {
  public:
   EntryWriter(const StepEvidence& evidence, const StrategyVerdict& verdict,
-              const Headline& headline, DeviceKind device)
+              const Headline& headline, DeviceKind device, FootnoteNumbers& numbers)
       : device_(device),
+        numbers_(numbers),
         evidence_(evidence),
         cases_(evidence.cases()),
         verdict_(verdict),
@@ -81,7 +82,7 @@ class EntryWriter {
 
   [[nodiscard]] std::string name(std::size_t index) const {
     if (is_baseline(index)) return "DDP's default";
-    const std::string marks = marks_text(footnotes_of(cases_, verdict_, cases_of(index)));
+    const std::string marks = numbers_.mark(footnotes_of(cases_, verdict_, cases_of(index)));
     return verdict_.rows[index].label + (marks.empty() ? "" : " " + marks);
   }
 
@@ -227,6 +228,7 @@ class EntryWriter {
   }
 
   DeviceKind device_;
+  FootnoteNumbers& numbers_;
   const StepEvidence& evidence_;
   std::span<const CaseRecord> cases_;
   const StrategyVerdict& verdict_;
@@ -256,12 +258,13 @@ std::string verdict_subject(const std::string& compressor) {
 }
 
 ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdict& verdict,
-                               DeviceKind device) {
+                               DeviceKind device, FootnoteNumbers numbers) {
   const std::span<const CaseRecord> cases = evidence.cases();
-  ScreenVerdict made{.baseline = baseline_name(cases, verdict)};
+  ScreenVerdict made{.baseline = baseline_name(cases, verdict), .footnotes = std::move(numbers)};
   for (const Headline& headline : verdict.headlines) {
-    made.entries.push_back({.subject = verdict_subject(headline.compressor),
-                            .finding = EntryWriter(evidence, verdict, headline, device).text()});
+    made.entries.push_back(
+        {.subject = verdict_subject(headline.compressor),
+         .finding = EntryWriter(evidence, verdict, headline, device, made.footnotes).text()});
   }
   const auto has_one_rank = [](const CaseRecord& record) {
     return sends_nothing(record.outcome.flags);

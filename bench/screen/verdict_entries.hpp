@@ -10,9 +10,11 @@
 
 namespace mergewise {
 
-/// Returns an entry for each compressor, and one for each sweep of NCCL's settings.
+/// Returns an entry for each compressor, and one for each sweep of NCCL's settings. `numbers` are
+/// those of the tables above it.
 [[nodiscard]] ScreenVerdict measured_verdict(const StepEvidence& evidence,
-                                             const StrategyVerdict& verdict, DeviceKind device);
+                                             const StrategyVerdict& verdict, DeviceKind device,
+                                             FootnoteNumbers numbers);
 
 /// Returns "uncompressed", or a text such as "topk (lossy)".
 [[nodiscard]] std::string verdict_subject(const std::string& compressor);

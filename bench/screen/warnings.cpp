@@ -114,14 +114,6 @@ class WarningFinder {
     return verdict_.has_several_jobs() ? on_each_text(status, "Of {}, the status is {}.") : "";
   }
 
-  [[nodiscard]] std::string missed_ratios() const {
-    std::vector<std::string> sentences;
-    for (const Scores& scores : verdict_.scores) {
-      if (!scores.comm_ratio) add_new_text(sentences, missed_ratios_text(cases_, verdict_, scores));
-    }
-    return join(sentences, " ");
-  }
-
   // Names the case that missed its stored costs by the largest share of its step.
   [[nodiscard]] std::string other_link_costs() const {
     std::string text;
@@ -349,7 +341,7 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
                        "hidden share may be off.")},
       {Warning::kUnmeasured, find.unmeasured()},
       {Warning::kLeftOutOfScore, left_out_of_scores_text(evidence.cases(), verdict)},
-      {Warning::kMissedRatio, find.missed_ratios()},
+      {Warning::kMissedRatio, missed_ratios_text(evidence.cases(), verdict, verdict.scores)},
       {Warning::kReplacedBuiltIn,
        find.on_each_text(replaced_name, "In {}, your command replaces the built-in {}.")},
       {Warning::kOversubscribed,

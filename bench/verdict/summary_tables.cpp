@@ -188,13 +188,19 @@ std::string left_out_of_score_text(std::span<const CaseRecord> cases,
 }
 
 std::string missed_ratios_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
-                               const Scores& overall) {
+                               std::span<const Scores> scores) {
   std::vector<std::string> jobs;
-  for (const std::size_t k : overall.rankings) {
-    const std::size_t first = verdict.rankings[k].cases.front();
-    if (const auto ratio = verdict.rows[first].missed_ratio)
-      jobs.push_back(
-          fmt::format("{} (it has {})", job_name(cases, verdict, first), ratio_text(*ratio)));
+  for (const Scores& own : scores) {
+    if (own.comm_ratio) continue;
+    for (const std::size_t k : own.rankings) {
+      const std::size_t first = verdict.rankings[k].cases.front();
+      const auto ratio = verdict.rows[first].missed_ratio;
+      if (!ratio) continue;
+      const std::string label = counted_compressor(cases[first].job.ratio_fit);
+      add_if_new(jobs, fmt::format("{}{} (it has {})", job_name(cases, verdict, first),
+                                   label.empty() || label == "none" ? "" : " of " + label,
+                                   ratio_text(*ratio)));
+    }
   }
   if (jobs.empty()) return "";
   return "The score of a ratio leaves out the jobs that miss it by over a tenth: " +
@@ -283,9 +289,9 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
       wrapped_line(scores_heading(*overall)) + format_table(header, rows, 1, LastColumn::kRemarks);
   // The screen of measured cases has these as warnings.
   if (!predicted) return text;
-  for (const auto note_on : {left_out_of_score_text, missed_ratios_text}) {
-    if (const std::string note = note_on(cases, verdict, *overall); !note.empty())
-      text += wrapped_line(note);
+  for (const std::string& note : {left_out_of_score_text(cases, verdict, *overall),
+                                  missed_ratios_text(cases, verdict, {overall, 1})}) {
+    if (!note.empty()) text += wrapped_line(note);
   }
   return text;
 }

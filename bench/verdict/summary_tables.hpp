@@ -15,12 +15,13 @@ namespace mergewise {
                                              const StrategyVerdict& verdict,
                                              const std::string& compressor);
 
-/// Both return a sentence on what a compressor's scores over all jobs leave out, or "".
+/// Both return a sentence on what the scores over all jobs leave out, or "".
 [[nodiscard]] std::string left_out_of_score_text(std::span<const CaseRecord> cases,
                                                  const StrategyVerdict& verdict,
                                                  const Scores& scores);
 [[nodiscard]] std::string missed_ratios_text(std::span<const CaseRecord> cases,
-                                             const StrategyVerdict& verdict, const Scores& overall);
+                                             const StrategyVerdict& verdict,
+                                             std::span<const Scores> scores);
 
 /// Returns a title and a table of one compressor's scores. Returns "" if
 /// there are none, or if DDP's default is the only strategy.

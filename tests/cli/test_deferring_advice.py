@@ -133,8 +133,8 @@ def test_a_run_offers_the_call_only_if_it_measured_its_plan(program):
     job = write_model(2) + " --samples 10"
     text, setting = ask(program, f"{job} --strategy ddp,deferred_gather -v", "run")
     assert not offers(setting)["predicted"] and not setting["code"]
-    assert "deferred_gather [2] is the fastest" in text and "not for ddp" not in text.lower()
-    assert "[2] needs the experimental defer_updates" in text and "its default had no rival" in text
+    assert "deferred_gather [1] is the fastest" in text and "not for ddp" not in text.lower()
+    assert "[1] needs the experimental defer_updates" in text and "its default had no rival" in text
     assert (
         plan_named_in(text).items()
         <= json.loads(printed(program, "plan out/result.json --strategy deferred_gather --format json")).items()

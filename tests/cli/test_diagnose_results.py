@@ -354,3 +354,11 @@ def test_a_result_is_not_mixed_with_traces_and_its_copy_has_the_diagnoses(progra
     assert all(case.pop("diagnosis") for case in copied["cases"])
     assert copied.pop("advice")["settings"]
     assert copied == json.loads(STORED.read_text())
+
+
+def test_the_timeline_of_a_run_leads_to_its_result(program: Any, make_config: Any, tmp_path: Path) -> None:
+    assert program.run("run", make_config(strategies=["single"]), "-o", tmp_path).returncode == 0
+    copied = (tmp_path / "trace.json").rename(tmp_path / "copied.json")
+    done = program.run("diagnose", copied)
+    assert done.returncode == 2 and "the result.json of that run" in " ".join(done.stderr.split())
+    assert program.run("diagnose", tmp_path / "result.json").returncode == 0

@@ -143,9 +143,9 @@ def test_a_predicted_ranking_marks_slowed_compute_and_further_options(program: A
     done = program.run("simulate", "standard", "--model", "resnet50", *CLUSTER, "--arithmetic", "bf16", "-o", "out")
     screen = words(done.stdout)
     assert re.search(r"resnet50 in bf16 64 [\d.]+ [\d.]+ \d+ %\*", screen) and "so it hides more" in screen
-    assert re.search(r"(?m)^fsdp param_dtype=bf16  .*\[6\]$", done.stdout) and not re.search(
-        r"(?m)^optimal .*\[6\]", done.stdout
-    )
+    (mark,) = map(re.escape, re.findall(r"(\[\d\]) has switches", done.stdout))
+    assert re.search(rf"(?m)^fsdp param_dtype=bf16  .*{mark}", done.stdout)
+    assert not re.search(rf"(?m)^optimal .*{mark}", done.stdout)
     switches = "prefetch=all reduce_scatter_buffers=all reshard_after_forward=false"
     for form in ("table", "markdown"):
         assert switches in words(program.run("report", "out", "--format", form).stdout)

@@ -66,7 +66,7 @@ TEST_F(OneScreen, NoTableDeniesDdpWhatDeferUpdatesRuns) {
     model = name;
     add("ddp", 1, 200);
     add("deferred_gather", 2, 150).planned.needs = PlanNeeds::kOtherRuntime;
-    EXPECT_THAT(printed(), AllOf(HasSubstr("[2] needs the experimental defer_updates"),
+    EXPECT_THAT(printed(), AllOf(HasSubstr("[1] needs the experimental defer_updates"),
                                  Not(HasSubstr("another runtime")), Not(HasSubstr("for DDP"))));
   }
 }
@@ -76,7 +76,7 @@ TEST_F(OneScreen, ClaimsOnlyWhatWasCompared) {
   EXPECT_EQ(finding(), "DDP's default had no rival.");
   add("megatron", 2, 150).planned.needs = PlanNeeds::kOtherRuntime;
   add("fsdp", 3, 150).planned.needs = PlanNeeds::kOtherRuntime;
-  EXPECT_THAT(finding(), AllOf(HasSubstr("megatron [3] and fsdp [3] tie"),
+  EXPECT_THAT(finding(), AllOf(HasSubstr("megatron [1] and fsdp [1] tie"),
                                HasSubstr("had no rival"), Not(HasSubstr("fastest"))));
   samples = 4;
   add("omgs", 4, 100);
@@ -125,7 +125,7 @@ TEST_F(OneScreen, AScoreNeedsTheMostThatAnyOfItsPlansNeeds) {
   }
   EXPECT_THAT(finding(), StartsWith("priority [1] is the fastest, at -25.0 %."));
   const Screen screen = screen_of(cases);
-  EXPECT_THAT(print_table(screen.tables.at(0), 100).footnotes,
+  EXPECT_THAT(print_table(screen.tables.at(0), 100).footnotes.in_order(),
               ElementsAre(Footnote::kNoClipping, Footnote::kDeferUpdates));
 }
 
@@ -263,6 +263,32 @@ TEST_F(OneScreen, AModelKeepsItsColumnIfARatioGivesEachCompressorAnotherBatch) {
   }
   EXPECT_THAT(printed(), AllOf(ContainsRegex("a at ratio 1 +b at ratio 1\n"),
                                ContainsRegex("\nbatch +8 +4\n.*With topk:.*\nbatch +8 +32\n")));
+}
+
+TEST_F(OneScreen, NumbersItsFootnotesFromOneInTheOrderOfTheRows) {
+  add("ddp", 1, 200);
+  add("priority", 2, 170).planned.needs = PlanNeeds::kNoClipping;
+  add("megatron", 3, 150).planned.needs = PlanNeeds::kOtherRuntime;
+  EXPECT_THAT(printed(), AllOf(ContainsRegex("\nmegatron [^\n]*\\[1]\npriority [^\n]*\\[2]\n"),
+                               HasSubstr("[1] needs another runtime than DDP; [2] needs a loop"),
+                               HasSubstr("megatron [1] is the fastest")));
+}
+
+TEST_F(OneScreen, WarnsOfTheMissedRatiosOfAllCompressorsInOneSentence) {
+  for (const char* label : {"none", "topk"}) {
+    compressor = label;
+    for (const char* name : {"a", "b"}) {
+      model = name;
+      for (const auto& [strategy, bucket] : {std::pair("ddp", 1U), {"wfbp", 2U}}) {
+        CaseRecord& record = add(strategy, bucket, 100);
+        record.job.ratio_fit = RatioFit{.requested = 1, .compressor = label};
+        record.set.comm_ratio = model == "a" ? 1 : 2;
+      }
+    }
+  }
+  EXPECT_EQ(warning_on(cases, Warning::kMissedRatio),
+            "The score of a ratio leaves out the jobs that miss it by over a tenth: b at ratio 1 "
+            "(it has 2.00) and b at ratio 1 of topk (it has 2.00).");
 }
 
 }  // namespace

@@ -25,12 +25,21 @@ bool has_nsight_name(const std::filesystem::path& file) {
 }
 
 /// A pipe is not looked into, since it can be read only once.
-bool is_sqlite(const std::filesystem::path& file) {
+std::string head_of(const std::filesystem::path& file, std::size_t bytes) {
   std::error_code failed;
-  std::string head(6, ' ');
+  std::string head(bytes, ' ');
   if (std::filesystem::is_regular_file(file, failed))
     std::ifstream(file).read(head.data(), std::ssize(head));
-  return head == "SQLite";
+  return head;
+}
+
+bool is_sqlite(const std::filesystem::path& file) { return head_of(file, 6) == "SQLite"; }
+
+/// The timeline of a run begins by naming its two lanes, which no profiler does.
+bool is_timeline_of_a_run(const std::filesystem::path& file) {
+  const std::string head = head_of(file, 4096);
+  const auto has = [&](const char* name) { return head.find(name) != std::string::npos; };
+  return has(R"("thread_name")") && has(R"("compute")") && has(R"("communication")");
 }
 
 std::string why_profile_not_diagnosable(const RankTrace& rank) {
@@ -66,6 +75,10 @@ std::string why_no_collectives(const RankTrace& rank) {
 /// Returns the cause and the fix, or "" for a trace that can be diagnosed.
 std::string why_not_diagnosable(const RankTrace& rank) {
   if (rank.from_nsight) return why_profile_not_diagnosable(rank);
+  if (!rank.has_collectives && is_timeline_of_a_run(rank.file)) {
+    return "is a timeline that Mergewise wrote for Perfetto, not a profiler's trace: give "
+           "`mergewise diagnose` the result.json of that run instead";
+  }
   if (rank.several_processes) {
     return "contains several processes whose events have no \"rank\": give the file that each rank "
            "wrote";
