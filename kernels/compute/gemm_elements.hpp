@@ -32,8 +32,7 @@ struct SweepPart {
 };
 
 /// Returns the longest contiguous part after `last`, or the first one. After the end it is empty.
-/// It does not divide, because a GPU needs about a hundred instructions for that.
-MERGEWISE_HD inline SweepPart next_part(const MemorySweep& sweep, const SweepPart& last = {}) {
+inline SweepPart next_part(const MemorySweep& sweep, const SweepPart& last = {}) {
   const std::int64_t done = last.done + last.floats;
   SweepPart part{last.read + last.floats, last.written + last.floats, sweep.floats - done, done};
   if (part.read == sweep.read_period) part.read = 0;
@@ -47,10 +46,9 @@ MERGEWISE_HD inline SweepPart next_part(const MemorySweep& sweep, const SweepPar
   return part;
 }
 
-/// Returns the offset in the inputs at which a part is read.
-MERGEWISE_HD inline std::int64_t read_offset(const MemorySweep& sweep, const SweepPart& part) {
-  return part.read < sweep.saved_floats ? sweep.saved_begin + part.read
-                                        : part.read - sweep.saved_floats;
+/// Returns the offset in the inputs of the float at this place in a read period.
+MERGEWISE_HD inline std::int64_t read_offset(const MemorySweep& sweep, std::int64_t at) {
+  return at < sweep.saved_floats ? sweep.saved_begin + at : at - sweep.saved_floats;
 }
 
 }  // namespace mergewise

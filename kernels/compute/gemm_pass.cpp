@@ -45,7 +45,7 @@ void scatter_add(const TableLookup& lookup, const float* rows, float* table) {
 // Not a plain copy: the compiler would call memcpy, whose streaming stores move fewer bytes.
 void sweep_memory(const MemorySweep& sweep, const float* inputs, float* outputs) {
   for (SweepPart part = next_part(sweep); part.floats > 0; part = next_part(sweep, part)) {
-    const float* from = inputs + read_offset(sweep, part);
+    const float* from = inputs + read_offset(sweep, part.read);
     float* to = outputs + sweep.written_begin + part.written;
     for (std::int64_t i = 0; i < part.floats; ++i) to[i] = 0.5F * from[i];
   }

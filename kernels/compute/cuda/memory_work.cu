@@ -39,29 +39,42 @@ using cuda::AlignedFloat4;
 // To reach an H100's bandwidth, each SM must have about 20 KB in flight.
 constexpr int kLoadsInFlight = 4;
 
-__device__ void sweep_vectors(const float* from, float* to, std::uint64_t floats) {
-  const std::uint64_t stride = 4 * grid_threads();
-  for (std::uint64_t i = 4 * grid_thread(); i < floats; i += kLoadsInFlight * stride) {
-    AlignedFloat4 loaded[kLoadsInFlight] = {};
-    MERGEWISE_UNROLL
-    for (int j = 0; j < kLoadsInFlight; ++j) {
-      if (i + j * stride < floats) loaded[j] = aligned_load<AlignedFloat4>(from + i + j * stride);
-    }
-    MERGEWISE_UNROLL
-    for (int j = 0; j < kLoadsInFlight; ++j) {
-      const float* const four = loaded[j].values;
-      if (i + j * stride < floats)
-        store_four(to + i + j * stride, 0.5F * four[0], 0.5F * four[1], 0.5F * four[2],
-                   0.5F * four[3]);
+constexpr std::int64_t kTileThreads = 256;
+
+// Each block sweeps one tile, so it ends within microseconds, as a framework's elementwise blocks
+// do. Only then can a kernel of higher priority overtake the sweep. Blocks start in their order,
+// so a period has left the cache by the time at which it is read again.
+__global__ void sweep_tiles(MemorySweep sweep, std::int64_t tile_floats,
+                            const float* __restrict__ inputs, float* __restrict__ outputs) {
+  const std::int64_t begin = tile_floats * blockIdx.x;
+  const std::int64_t rest = sweep.floats - begin;
+  const std::int64_t floats = rest < tile_floats ? rest : tile_floats;
+  const std::int64_t first = 4 * static_cast<std::int64_t>(threadIdx.x);
+  const std::int64_t stride = 4 * static_cast<std::int64_t>(blockDim.x);
+  // A tile is no longer than either period, so a thread divides only for the tile's beginning.
+  const std::int64_t read = begin % sweep.read_period;
+  const std::int64_t written = begin % sweep.written_period;
+  const auto wrapped = [](std::int64_t at, std::int64_t period) {
+    return at < period ? at : at - period;
+  };
+  AlignedFloat4 loaded[kLoadsInFlight] = {};
+  MERGEWISE_UNROLL
+  for (int j = 0; j < kLoadsInFlight; ++j) {
+    const std::int64_t i = first + j * stride;
+    if (i < floats) {
+      loaded[j] = aligned_load<AlignedFloat4>(
+          inputs + read_offset(sweep, wrapped(read + i, sweep.read_period)));
     }
   }
-}
-
-__global__ void sweep_parts(MemorySweep sweep, const float* __restrict__ inputs,
-                            float* __restrict__ outputs) {
-  for (SweepPart part = next_part(sweep); part.floats > 0; part = next_part(sweep, part))
-    sweep_vectors(inputs + read_offset(sweep, part), outputs + sweep.written_begin + part.written,
-                  static_cast<std::uint64_t>(part.floats));
+  MERGEWISE_UNROLL
+  for (int j = 0; j < kLoadsInFlight; ++j) {
+    const std::int64_t i = first + j * stride;
+    const float* const four = loaded[j].values;
+    if (i < floats) {
+      store_four(outputs + sweep.written_begin + wrapped(written + i, sweep.written_period),
+                 0.5F * four[0], 0.5F * four[1], 0.5F * four[2], 0.5F * four[3]);
+    }
+  }
 }
 
 __global__ void fill_floats(float* inputs, std::uint64_t count) {
@@ -99,10 +112,12 @@ void enqueue_sweep(const MemorySweep& sweep, const float* inputs, float* outputs
       sweep.floats | sweep.read_period | sweep.written_period | sweep.saved_floats;
   MERGEWISE_CHECK((sizes | sweep.saved_begin | sweep.written_begin) % 4 == 0,
                   "a sweep consists of whole vectors");
-  const auto longest =
-      static_cast<std::uint64_t>(std::min({sweep.floats, sweep.read_period, sweep.written_period}));
-  launch(Kernel{"sweep_parts", sweep_parts}, shape_for((longest - 1) / 4 / kLoadsInFlight + 1),
-         stream, sweep, inputs, outputs);
+  const std::int64_t tile_floats = std::min(
+      {4 * kLoadsInFlight * kTileThreads, sweep.floats, sweep.read_period, sweep.written_period});
+  LaunchShape shape =
+      shape_for(static_cast<std::uint64_t>(tile_floats - 1) / 4 / kLoadsInFlight + 1);
+  shape.grid = dim3(static_cast<unsigned>((sweep.floats - 1) / tile_floats + 1));
+  launch(Kernel{"sweep_tiles", sweep_tiles}, shape, stream, sweep, tile_floats, inputs, outputs);
 }
 
 void enqueue_inputs(std::byte* inputs, Bytes size, DType dtype, CUstream_st* stream) {

@@ -17,8 +17,8 @@ namespace mergewise {
 void enqueue_lookup(const TableLookup& lookup, const float* inputs, float* outputs,
                     CUstream_st* stream);
 
-/// Reads and writes the sweep's floats, four at a time, so its sizes must be multiples of 4. If its
-/// two periods differ, several parts of the sweep may write the same element, in any order.
+/// Reads and writes the sweep's floats, four at a time, so its sizes must be multiples of 4. If it
+/// is longer than its written period, several thread blocks write the same element, in any order.
 void enqueue_sweep(const MemorySweep& sweep, const float* inputs, float* outputs,
                    CUstream_st* stream);
 

@@ -26,7 +26,7 @@ fake_cuda::Job timed_job(std::string_view name, const dim3& grid, const dim3& bl
   const auto is = [name](std::string_view part) {
     return name.find(part) != std::string_view::npos;
   };
-  if (is("sweep_parts"))
+  if (is("sweep_tiles"))
     return moving(8 * static_cast<double>(kernel_argument<MemorySweep>(arguments, 0).floats));
   if (is("gather_rows") || is("add_rows")) {
     const auto lookup = kernel_argument<TableLookup>(arguments, 0);

@@ -55,8 +55,8 @@ TEST(CudaGemmCompute, AnIterationOnlyEnqueues) {
   gpus.forget_calls();
   iterate(*compute, *stream);
   EXPECT_THAT(names(gpus),
-              testing::ElementsAre("kernel gather_rows", "cublasGemmEx", "kernel sweep_parts",
-                                   "kernel sweep_parts", "cublasGemmEx", "cublasGemmEx",
+              testing::ElementsAre("kernel gather_rows", "cublasGemmEx", "kernel sweep_tiles",
+                                   "kernel sweep_tiles", "cublasGemmEx", "cublasGemmEx",
                                    "cudaMemsetAsync", "kernel add_rows"));
 }
 
