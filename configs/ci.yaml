@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# A run of about a minute for regression tests: its costs are pinned, so every run measures the same plans.
+# A run of about ten seconds for regression tests: its costs are pinned, so every run measures the same plans.
 #   mergewise run ci                     two local ranks
 #   srun -K -N2 --cpus-per-task=2 mergewise run ci         the network between two hosts
 #   mergewise run ci --device cuda       the GPUs that are there
 name: ci
-description: A regression test of about a minute. Every run measures the same plans.
+description: A regression test of about ten seconds. Every run measures the same plans.
 
 # The profile has the layer times and the costs, so nothing is calibrated. The costs are those of 10 Gbit/s Ethernet.
 # The measured times are those of your network, so a large prediction error is no fault here.
@@ -17,5 +17,6 @@ strategies: [wfbp, single, ddp, mg_wfbp, optimal]
 # There is no emulated link, because it would hide a change of the real one.
 ranks: [2]
 
-iterations: {block: 2, max: 40, target: 0.005}
+# Times differ more between launches than within one, so more launches help, and more samples do not.
+iterations: {block: 2, max: 10}
 budget: 60s

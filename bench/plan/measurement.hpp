@@ -34,20 +34,22 @@ struct MeasuredSpan {
   std::vector<MeasuredStage> stages{};  ///< the parts of a transfer of int8 or int4, in time order
 };
 
-/// Splits the iteration time by activity. The values are means over all ranks and over the
-/// instrumented iterations, which are those that record spans.
+/// Splits the step by activity. Each recorded step gives the means over all ranks, and these are
+/// the medians of the steps. Results before method 13 have the means of their typical steps.
 struct Breakdown {
   /// The times of compute, pack, update, transfer, wait and idle. They add up to iteration_ns.
   std::vector<std::pair<std::string, Nanoseconds>> labels_ns;
-  Nanoseconds iteration_ns = 0;  ///< The mean time of an instrumented iteration.
+  Nanoseconds iteration_ns = 0;  ///< The time of a recorded step.
   Nanoseconds busy_ns = 0;       ///< The length of the union of the communication spans.
   Nanoseconds exposed_ns = 0;    ///< The part of busy_ns in which the compute stream is idle.
   Nanoseconds hidden_ns = 0;     ///< The rest of busy_ns.
-  /// The overhead of recording: the median instrumented iteration minus the median uninstrumented
-  /// one.
+  /// The median recorded step minus the median timed one. It is the overhead of recording, as far
+  /// as the timed steps did not record themselves.
   Nanoseconds observer_ns = 0;
   /// A bound on the clock error between ranks, which limits the accuracy of wait and transfer.
   Nanoseconds clock_error_ns = 0;
+  /// The hidden share of each recorded step that communicated. Their median is hidden_ns / busy_ns.
+  std::vector<double> hidden_shares{};
 };
 
 /// The overlap of communication with compute, as means over iterations and ranks.

@@ -69,6 +69,8 @@ class TimeModel {
   [[nodiscard]] Nanoseconds accumulating() const {
     return (accumulation_ - 1) * (forward_ + ready_.back());
   }
+  /// Returns the time of all passes of a step before its last backward pass.
+  [[nodiscard]] Nanoseconds earlier_passes() const { return accumulating() + forward_; }
   /// These two functions return the uncompressed size of a tensor and of a bucket.
   [[nodiscard]] Bytes bytes(std::size_t tensor) const { return bytes_[tensor]; }
   [[nodiscard]] Bytes bytes(std::size_t begin, std::size_t end) const {

@@ -138,6 +138,22 @@ std::string hidden_text(const CaseRow& row) {
   return hidden_text(row.hidden, row.compute_slowdown);
 }
 
+std::string hidden_interval_text(const CaseRow& row) {
+  std::string text = hidden_text(row);
+  if (const auto& ends = row.hidden_interval) {
+    text.insert(text.find('%') + 1,
+                fmt::format(" [{:.0f}, {:.0f}]", 100 * ends->low, 100 * ends->high));
+  }
+  return text;
+}
+
+bool has_uncertain_share(const CaseRow& row) {
+  constexpr double kWideInterval = 0.1;
+  const auto& ends = row.hidden_interval;
+  return (ends && ends->high - ends->low > kWideInterval) ||
+         row.flags.has(Flag::kUntypicalTimeline);
+}
+
 std::string hidden_text(std::optional<double> hidden, std::optional<double> compute_slowdown) {
   if (!hidden) return "-";
   if (!is_notably_slowed(hidden, compute_slowdown)) return percent_text(*hidden, 0);

@@ -55,6 +55,11 @@ namespace mergewise {
 /// Both return the cell of a table, which is "-" if the value is unknown.
 [[nodiscard]] std::string buckets_text(const CaseRow& row);
 [[nodiscard]] std::string hidden_text(const CaseRow& row);
+/// Like hidden_text(), with the interval if the share has one: "86 % [84, 88]".
+[[nodiscard]] std::string hidden_interval_text(const CaseRow& row);
+/// Returns whether the interval of the hidden share is wider than 10 points, or whether an older
+/// result has flagged that share.
+[[nodiscard]] bool has_uncertain_share(const CaseRow& row);
 /// Slower compute hides more, so a slowdown of over 2 % is shown wherever such a share is. A share
 /// that is printed as 0 % cannot be too high.
 [[nodiscard]] bool is_notably_slowed(std::optional<double> hidden,

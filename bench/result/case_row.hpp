@@ -7,6 +7,7 @@
 #include "bench/core/units.hpp"
 #include "bench/plan/merge_plan.hpp"
 #include "bench/result/flags.hpp"
+#include "bench/stats/summary.hpp"
 
 #include <cstddef>
 #include <map>
@@ -35,7 +36,10 @@ struct CaseRow {
   Flags flags{};                     ///< of any launch
   Flags distrust{};                  ///< the flags for which its time is not trusted
   std::optional<PlanNeeds> needs{};  ///< the most in any launch; nothing without a plan
-  std::optional<double> hidden{};    ///< the mean share of the communication that compute hides
+  /// The share of the communication that compute hides: the median of the recorded steps, or the
+  /// mean of the launches. Its interval covers the noise of those steps, or that between launches.
+  std::optional<double> hidden{};
+  std::optional<Interval> hidden_interval{};
   /// What was changed to reach a `comm_ratio`. Both factors are geometric means.
   std::optional<double> link_slowed_by{};
   std::optional<double> time_scale{};

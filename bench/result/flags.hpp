@@ -36,7 +36,7 @@ enum class Flag {
   kUnstable,
   /// Only a row has it: the mean step is far longer than the median.
   kStalledSteps,
-  /// No recorded step is known to be like the timed ones.
+  /// Only results before method 13 have it: no recorded step was like the timed ones.
   kUntypicalTimeline,
   /// The steps have refuted the stored or given costs that the plan rests on.
   kOtherLinkCosts,

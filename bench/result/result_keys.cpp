@@ -412,6 +412,7 @@ void fields(auto& io, Is<Breakdown> auto& parts) {
   io("hidden_ns", parts.hidden_ns);
   io("observer_ns", parts.observer_ns, kOptional);
   io("clock_error_ns", parts.clock_error_ns, kOptional);
+  io("hidden_fractions", parts.hidden_shares, kOmit);
 }
 
 void fields(auto& io, Is<Arrivals> auto& arrivals) {

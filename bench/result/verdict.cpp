@@ -2,6 +2,7 @@
 #include "bench/result/verdict.hpp"
 
 #include "bench/cost/profile.hpp"
+#include "bench/result/case_labels.hpp"
 #include "bench/result/json_values.hpp"
 
 #include <nlohmann/json.hpp>
@@ -48,6 +49,9 @@ json case_row_json(const CaseRow& row) {
           {"needs", row.needs ? json(name_of(*row.needs)) : json()},
           {"half_weights", row.half_weights},
           {"hidden", or_null(row.hidden)},
+          {"hidden_low", row.hidden_interval ? json(row.hidden_interval->low) : json()},
+          {"hidden_high", row.hidden_interval ? json(row.hidden_interval->high) : json()},
+          {"hidden_uncertain", has_uncertain_share(row)},
           {"link_slowed_by", or_null(row.link_slowed_by)},
           {"time_scale", or_null(row.time_scale)},
           {"missed_ratio", or_null(row.missed_ratio)},

@@ -56,7 +56,7 @@ std::string matrix_cell(std::span<const CaseRecord> cases, const StrategyVerdict
     return facts.status == CaseStatus::kOk ? "-" : name_of(facts.status);
   }
   const std::string hidden = hidden_cell(verdict, {&index, 1});
-  const bool has_mark = hidden.ends_with(kSlowedShareMark) || hidden.ends_with(kUntypicalShareMark);
+  const bool has_mark = hidden.ends_with(kSlowedShareMark) || hidden.ends_with(kUncertainShareMark);
   return fmt::format("{}{}{:>{}}", step, facts.distrust.empty() ? " " : "!", hidden,
                      kShareWidth + (has_mark ? 1 : 0));
 }

@@ -36,17 +36,17 @@ bool is_any_distrusted(const StrategyVerdict& verdict, std::span<const std::size
 std::string hidden_cell(const StrategyVerdict& verdict, std::span<const std::size_t> indices) {
   double hidden = 0;
   double slowdown = 0;
-  bool is_untypical = false;
+  bool is_uncertain = false;
   for (const std::size_t index : indices) {
     const CaseRow& row = verdict.rows[index];
     if (!row.hidden) return "-";
     hidden += *row.hidden;
     slowdown += row.compute_slowdown.value_or(0);
-    is_untypical = is_untypical || row.flags.has(Flag::kUntypicalTimeline);
+    is_uncertain = is_uncertain || has_uncertain_share(row);
   }
   const auto count = static_cast<double>(indices.size());
   std::string cell = hidden_text(hidden / count, std::nullopt);
-  if (is_untypical) return cell + kUntypicalShareMark;
+  if (is_uncertain) return cell + kUncertainShareMark;
   return is_notably_slowed(hidden / count, slowdown / count) ? cell + kSlowedShareMark : cell;
 }
 

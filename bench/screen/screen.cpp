@@ -39,8 +39,8 @@ const char* meaning_of(Term term) {
       return "hidden: the share of the communication that overlaps with compute";
     case Term::kSlowedShare:
       return "*: the compute takes over 2 % longer than alone, and slower compute hides more";
-    case Term::kUntypicalShare:
-      return "?: from steps that were unlike the timed ones or each other";
+    case Term::kUncertainShare:
+      return "?: uncertain by more than 5 points";
     case Term::kAdded:
       return "added: the time over a step without communication";
     case Term::kSlowdown:

@@ -66,7 +66,7 @@ TextLines heading_lines(const std::string& heading) {
 std::optional<Term> mark_of(const PlacedColumn& placed, const std::string& cell) {
   if (std::ranges::count(placed.column->terms, Term::kHidden) == 0) return std::nullopt;
   if (cell.ends_with(kSlowedShareMark)) return Term::kSlowedShare;
-  if (cell.ends_with(kUntypicalShareMark)) return Term::kUntypicalShare;
+  if (cell.ends_with(kUncertainShareMark)) return Term::kUncertainShare;
   return std::nullopt;
 }
 

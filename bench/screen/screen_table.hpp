@@ -23,7 +23,7 @@ enum class Term {
   kPlace,
   kHidden,
   kSlowedShare,
-  kUntypicalShare,
+  kUncertainShare,
   kAdded,
   kSlowdown,
   kBar,
@@ -52,7 +52,7 @@ class FootnoteNumbers {
 
 /// These may end a cell of a column with Term::kHidden. They stand in the gap behind that column.
 inline constexpr char kSlowedShareMark = '*';
-inline constexpr char kUntypicalShareMark = '?';
+inline constexpr char kUncertainShareMark = '?';
 
 struct ScreenColumn {
   enum class Kind {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -30,6 +31,11 @@ struct Interval {
 [[nodiscard]] Interval bootstrap_median(std::span<const double> samples, std::size_t block,
                                         std::uint64_t seed, double confidence = 0.95,
                                         int resamples = 1000);
+
+/// Returns the narrowest interval between two of the samples that covers their true median with a
+/// probability of 15/16 or more, whatever their distribution. That is the range of five samples,
+/// and leaves out both extremes of ten. There is none for fewer than five.
+[[nodiscard]] std::optional<Interval> median_interval(std::span<const double> samples);
 
 struct Summary {
   std::size_t count = 0;

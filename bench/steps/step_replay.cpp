@@ -18,8 +18,9 @@ namespace {
 
 using Kind = StepOutcome::Kind;
 
-// The library asks for a case several times, so each request records few steps.
-constexpr int kOverlapSteps = 2;
+// The library asks for a case several times, and shows no interval. The median of three steps
+// already ignores a pause.
+constexpr int kOverlapSteps = 3;
 
 void stop_if_interrupted(const Lockstep& ranks) {
   if (ranks.interrupted()) throw StoppedBySignal();
@@ -126,9 +127,7 @@ StepOutcome StepReplay::replay(std::size_t index, std::int64_t steps) {
 // Blocks keep the ranks within their timeout, and let a signal stop a long measurement.
 Samples StepReplay::take_samples(LoadedCase& loaded, std::int64_t steps) {
   BenchmarkCaseResult& measured = loaded.result.cases[0];
-  measured.samples_ns.clear();
-  measured.rounds.clear();
-  measured.overruns_ns.clear();
+  loaded.timed.clear_samples();
   std::vector<GpuClocks> clocks(1);
   loaded.settings.while_measuring = [&](std::size_t) {
     clocks[0].add(testbed_.backend.read_clocks());
@@ -141,7 +140,7 @@ Samples StepReplay::take_samples(LoadedCase& loaded, std::int64_t steps) {
   loaded.settings.while_measuring = {};
   measured.stopped = name_of(Stop::kMaximum);
   if (loaded.settings.watches_host && !measured.enqueue_ns) loaded.timed.time_enqueueing(0);
-  loaded.timed.record_spans(kOverlapSteps);
+  loaded.timed.finish_timeline(kOverlapSteps);
   stop_if_interrupted(loaded.ranks);
   Samples samples{loaded.result};
   if (testbed_.settings.on_gpus()) samples.clocks = gather_clocks(testbed_.control, clocks);

@@ -64,18 +64,19 @@ std::string csv_number(std::optional<double> value) {
   return value && std::isfinite(*value) ? fmt::format("{}", *value) : "";
 }
 
+std::pair<std::string, std::string> csv_ends(const std::optional<Interval>& interval) {
+  if (!interval) return {};
+  return {csv_number(interval->low), csv_number(interval->high)};
+}
+
 RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
   const CaseRecord& record = own.record;
   const CaseRow& row = own.row;
   const RankedCase* const ranked = own.ranking.row_of(own.index);
   const StepChange* const change = ranked != nullptr && ranked->change ? &*ranked->change : nullptr;
   const bool is_baseline = own.index == own.ranking.baseline;
-  const auto ends = [](const std::optional<Interval>& interval) {
-    return interval ? std::pair(csv_number(interval->low), csv_number(interval->high))
-                    : std::pair<std::string, std::string>();
-  };
-  const auto steps = ends(own.interval_ns);
-  const auto changes = ends(change != nullptr ? change->interval : std::nullopt);
+  const auto steps = csv_ends(own.interval_ns);
+  const auto changes = csv_ends(change != nullptr ? change->interval : std::nullopt);
   const double gbps = record.timed.link ? record.timed.link->gbps : record.job.gbps;
   return {
       {"case", std::to_string(own.index)},
@@ -114,6 +115,17 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
       {"time_scale", csv_number(row.time_scale)},
       {"distrust", join(row.distrust.names(), " ")},
       {"swept", csv_text(options_text(row.swept))}};
+}
+
+// These follow the swept options, so that the other columns keep their positions.
+RowCells last_csv_cells(const PrintedCase& own) {
+  const CaseRow& row = own.row;
+  const auto shares = csv_ends(row.hidden_interval);
+  return {{"comm_ratio", csv_number(row.comm_ratio)},
+          {"compute_slowdown_fraction", csv_number(row.compute_slowdown)},
+          {"beyond_label", csv_text(options_text(row.beyond_label))},
+          {"hidden_low_fraction", shares.first},
+          {"hidden_high_fraction", shares.second}};
 }
 
 // Each option that is swept over numbers gets a column, so that it can be plotted.
@@ -175,6 +187,8 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict,
     remarks.push_back(rate_text(*gbps) + " Gbit/s");
   if (const auto latency = fitted_latency(record))
     remarks.push_back(human_time(*latency) + " of latency");
+  if (const auto& ends = row.hidden_interval; ends && has_uncertain_share(row))
+    remarks.push_back(fmt::format("hides {:.0f} to {:.0f} %", 100 * ends->low, 100 * ends->high));
   if (row.default_density) remarks.push_back(fmt::format("density={}", *row.default_density));
   if (!record.choice.sweep.empty()) remarks.push_back("NCCL: " + record.choice.sweep);
   if (row.status != CaseStatus::kOk) remarks.push_back(status_remark(row));
@@ -196,7 +210,8 @@ std::string matrix_cell(const StrategyVerdict& verdict, std::optional<std::size_
   const CaseRow& row = verdict.rows[*index];
   const RankedCase* const ranked = verdict.ranking_of(*index).row_of(*index);
   if (ranked == nullptr) return row.status == CaseStatus::kOk ? "-" : name_of(row.status);
-  return fmt::format("{} ms, {}{}", in_ms(ranked->step_ns), hidden_text(row),
+  return fmt::format("{} ms, {}{}", in_ms(ranked->step_ns),
+                     has_uncertain_share(row) ? hidden_interval_text(row) : hidden_text(row),
                      row.distrust.empty() ? "" : " (do not trust)");
 }
 
@@ -271,11 +286,9 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
         header.push_back(csv_text(name));
         cells.push_back(swept_cell(own.row, name));
       }
-      if (is_csv) {  // These come last, so that the other columns keep their positions.
-        header.insert(header.end(), {"comm_ratio", "compute_slowdown_fraction", "beyond_label"});
-        cells.insert(cells.end(),
-                     {csv_number(own.row.comm_ratio), csv_number(own.row.compute_slowdown),
-                      csv_text(options_text(own.row.beyond_label))});
+      for (auto& [name, cell] : is_csv ? last_csv_cells(own) : RowCells()) {
+        header.emplace_back(name);
+        cells.push_back(std::move(cell));
       }
       if (text.empty()) {
         add_line(header);

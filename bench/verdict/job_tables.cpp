@@ -108,8 +108,9 @@ std::vector<TimeColumn> time_columns(const JobTable& table) {
                        const auto& alone = line.record.compute_alone_ns;
                        return alone ? milliseconds(step - *alone) : "-";
                      }});
-  columns.push_back(
-      {"hidden", [](const TableLine& line, Nanoseconds) { return hidden_text(line.row); }});
+  columns.push_back({"hidden", [](const TableLine& line, Nanoseconds) {
+                       return hidden_interval_text(line.row);
+                     }});
   columns.push_back({"predicted", [](const TableLine& line, Nanoseconds) {
                        const auto& predicted = line.record.predicted.step_ns;
                        return predicted ? milliseconds(*predicted) : "-";

@@ -182,6 +182,21 @@ std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis)
   return parts->hidden_ns / parts->busy_ns;
 }
 
+// The case must have a hidden share.
+std::optional<Interval> hidden_interval(const StepEvidence& evidence, std::size_t index) {
+  const VerdictBasis basis = evidence.basis();
+  if (basis == VerdictBasis::kPredicted) return std::nullopt;
+  if (basis == VerdictBasis::kMeasured)
+    return median_interval(evidence.cases()[index].recorded.breakdown.value().hidden_shares);
+  Interval interval =
+      evidence
+          .interval_of(index, [&](const CaseRecord& record) { return hidden_share(record, basis); })
+          .value();
+  interval.low = std::max(interval.low, 0.0);
+  interval.high = std::min(interval.high, 1.0);
+  return interval;
+}
+
 std::optional<double> slowdown_share(const CaseRecord& record, VerdictBasis basis) {
   if (!(record.compute_alone_ns > 0)) return std::nullopt;
   if (basis == VerdictBasis::kPredicted) {
@@ -253,6 +268,7 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   row.time_scale = mean_factor(scaled, evidence.launches());
   row.hidden = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return hidden_share(record, evidence.basis()); });
+  if (row.hidden) row.hidden_interval = hidden_interval(evidence, index);
   row.compute_slowdown = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return slowdown_share(record, evidence.basis()); });
   row.compute_alone_ns = evidence.mean_of({index}, std::mem_fn(&CaseRecord::compute_alone_ns));

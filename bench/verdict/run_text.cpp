@@ -100,8 +100,8 @@ std::string pooled_job_table(std::span<const CaseRecord> cases, const StrategyVe
       std::pair<std::string, std::string> cells{"-", "-"};
       if (const RankedCase* ranked = ranking.row_of(index))
         cells = pooled_cells(verdict, ranking, *ranked);
-      lines.push_back({row.label, ranking.compressor, cells.first, cells.second, hidden_text(row),
-                       join(remarks)});
+      lines.push_back({row.label, ranking.compressor, cells.first, cells.second,
+                       hidden_interval_text(row), join(remarks)});
     }
   }
   return wrapped_line(setting_label(cases[leader]) + " (times in ms)" +

@@ -20,17 +20,22 @@ constexpr double kVerdictConfidence = 0.95;
 // A time of 0 counts as the clock's resolution, so that every ratio is finite.
 double log_step(Nanoseconds step) { return std::log(std::max(step, 1.0)); }
 
-// Returns the geometric mean of one figure of each launch, given as its logarithm. The launches are
-// independent, so the interval is Student's.
-Ratio between_launches(std::span<const double> logs) {
-  const double middle = mean(logs);
+// The launches are independent, so the interval of their mean is Student's.
+Interval student_interval(std::span<const double> values) {
+  const double middle = mean(values);
   double squares = 0;
-  for (const double value : logs) squares += (value - middle) * (value - middle);
-  const std::size_t degrees = logs.size() - 1;
+  for (const double value : values) squares += (value - middle) * (value - middle);
+  const std::size_t degrees = values.size() - 1;
   const double margin = student_bound(1 - kVerdictConfidence, degrees) *
-                        std::sqrt(squares / static_cast<double>(logs.size() * degrees));
-  return {std::exp(middle),
-          {std::exp(middle - margin), std::exp(middle + margin), kVerdictConfidence}};
+                        std::sqrt(squares / static_cast<double>(values.size() * degrees));
+  return {.low = middle - margin, .high = middle + margin, .confidence = kVerdictConfidence};
+}
+
+// Returns the geometric mean of one figure of each launch, given as its logarithm.
+Ratio between_launches(std::span<const double> logs) {
+  const Interval interval = student_interval(logs);
+  return {std::exp(mean(logs)),
+          {std::exp(interval.low), std::exp(interval.high), interval.confidence}};
 }
 
 Interval as_changes(const Interval& ratios) {
@@ -211,6 +216,17 @@ StepChange StepEvidence::mean_change(const CaseList& of, const CaseList& over) c
   const auto real = mean_ratio(of, over, true);
   found.ordering = real ? ordering_of(*real, kMinSamplesForInterval) : Ordering::kTooFewSamples;
   return found;
+}
+
+std::optional<Interval> StepEvidence::interval_of(
+    std::size_t i, const std::function<std::optional<double>(const CaseRecord&)>& figure) const {
+  std::vector<double> values;
+  for (const auto launch : launches_) {
+    const std::optional<double> value = figure(launch[i]);
+    if (!value) return std::nullopt;
+    values.push_back(*value);
+  }
+  return values.size() > 1 ? std::optional(student_interval(values)) : std::nullopt;
 }
 
 std::optional<GainParts> StepEvidence::gain_parts(std::size_t of, std::size_t over) const {

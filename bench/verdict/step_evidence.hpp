@@ -6,6 +6,7 @@
 #include "bench/result/result.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -76,6 +77,10 @@ class StepEvidence {
     }
     return sum / static_cast<double>(launches() * list.size());
   }
+
+  /// Returns the 95 % interval of that mean between several launches, unless one lacks the figure.
+  [[nodiscard]] std::optional<Interval> interval_of(
+      std::size_t i, const std::function<std::optional<double>(const CaseRecord&)>& figure) const;
 
   /// Splits the gain of one case over another. It needs the timelines of both.
   [[nodiscard]] std::optional<GainParts> gain_parts(std::size_t of, std::size_t over) const;

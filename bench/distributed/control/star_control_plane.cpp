@@ -14,7 +14,7 @@
 namespace mergewise::detail {
 namespace {
 
-constexpr int kClockRounds = 50;
+constexpr int kClockRounds = 10;
 constexpr Stamp kCloseTimeout = 1'000'000'000;
 
 }  // namespace

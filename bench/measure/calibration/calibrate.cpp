@@ -7,6 +7,7 @@
 #include "bench/core/text.hpp"
 #include "bench/measure/calibration/calibrator.hpp"
 #include "bench/runtime/replay/exchange.hpp"
+#include "bench/runtime/timing/timed_case.hpp"
 
 #include <algorithm>
 #include <map>
@@ -151,12 +152,30 @@ MeasuredCosts calibrate_copy(ControlPlane& control, Device* device, CalibrationS
   return detail::Calibrator(control, settings, *device, *stream, operation).run();
 }
 
-Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer, int iterations) {
+namespace {
+
+Nanoseconds pass_time(const Replayer::LayerTimes& run) {
+  return std::accumulate(run.backward_ns.begin(), run.backward_ns.end(), run.forward_ns);
+}
+
+// The second pass decides, because libraries can make a short first one long.
+std::vector<Replayer::LayerTimes> run_passes(Replayer& replayer, std::optional<int> passes) {
+  std::vector<Replayer::LayerTimes> runs = replayer.run_layers(2);
+  const bool needs_few = !passes && pass_time(runs[1]) >= kLongStep;
+  if (!needs_few) runs.erase(runs.begin());
+  const int further = needs_few ? 1 : passes.value_or(5) - 1;
+  std::ranges::move(replayer.run_layers(further), std::back_inserter(runs));
+  return runs;
+}
+
+}  // namespace
+
+Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer,
+                                    std::optional<int> passes) {
   control.barrier();
   std::vector<double> mine;
   if (replayer != nullptr) {
-    (void)replayer->run_layers(1);
-    const auto runs = replayer->run_layers(iterations);
+    const auto runs = run_passes(*replayer, passes);
     std::vector<double> samples(runs.size());
     const auto median_of = [&](const auto& value) {
       for (std::size_t k = 0; k < runs.size(); ++k) samples[k] = value(runs[k]);
@@ -173,9 +192,7 @@ Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer, i
           median_of([i](const Replayer::LayerTimes& run) { return run.backward_ns[i]; }));
     }
     // Every pass is interrupted somewhere, which the medians of single layers leave out.
-    const double pass = median_of([](const Replayer::LayerTimes& run) {
-      return std::accumulate(run.backward_ns.begin(), run.backward_ns.end(), run.forward_ns);
-    });
+    const double pass = median_of(pass_time);
     const double layers = std::accumulate(mine.begin() + 2, mine.end(), 0.0);
     for (double& time : std::span(mine).subspan(2)) time *= layers > 0 ? pass / layers : 1;
   }

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -127,9 +128,11 @@ struct CompressorCosts {
                                                    CalibrationSettings settings);
 
 /// Times the forward pass, each forward step and each tensor's backward work without communication.
-/// Returns the medians over the iterations, scaled to the median pass and averaged over the ranks.
+/// Returns the medians over the passes, scaled to the median pass and averaged over the ranks.
+/// `passes` follow one that warms up. Without that number, they are five. Passes of 100 ms or more
+/// are then only three with the first, which their median leaves out if it is slow.
 /// All ranks must call this, and those that take no part pass null.
 [[nodiscard]] Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer,
-                                                  int iterations);
+                                                  std::optional<int> passes = std::nullopt);
 
 }  // namespace mergewise

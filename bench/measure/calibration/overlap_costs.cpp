@@ -4,6 +4,7 @@
 #include "bench/core/median.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/runtime/replay/exchange.hpp"
+#include "bench/runtime/timing/timed_case.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -63,13 +64,11 @@ OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
                         const TimeModel& model) {
   OverlapSample sample{.queueing_ns = mean_queueing(iteration, plan, model)};
   for (const StampedSpan& span : iteration.spans) {
-    if (span.activity == Activity::kForward || span.activity == Activity::kBackward)
-      sample.passes_ns += static_cast<double>(span.end - span.begin);
+    if (span.activity == Activity::kBackward)
+      sample.backward_ns += static_cast<double>(span.end - span.begin);
   }
   std::vector<StampedSpan> compute = iteration.spans;
-  std::erase_if(compute, [](const StampedSpan& span) {
-    return span.lane != Lane::kCompute || span.activity == Activity::kForward;
-  });
+  std::erase_if(compute, [](const StampedSpan& span) { return span.lane != Lane::kCompute; });
   for (const StampedSpan& span : compute)
     sample.lost_ns += static_cast<double>(span.end - span.begin);
   for (const StampedSpan& transfer : iteration.spans) {
@@ -93,7 +92,7 @@ OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
 OverlapSample combined_sample(const std::vector<std::string>& all, const MergePlan& plan) {
   OverlapSample sum;
   double count = 0;
-  Nanoseconds slowest_passes = 0;  // A step lasts as long as its slowest rank takes.
+  Nanoseconds slowest_pass = 0;  // A step lasts as long as its slowest rank takes.
   // The least counts, because the other ranks' collectives also wait for the slowest rank's
   // gradients.
   Nanoseconds least_queueing = std::numeric_limits<double>::infinity();
@@ -101,13 +100,13 @@ OverlapSample combined_sample(const std::vector<std::string>& all, const MergePl
     for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
       sum.lost_ns += sample.lost_ns;
       sum.overlapped_ns += sample.overlapped_ns;
-      slowest_passes = std::max(slowest_passes, sample.passes_ns);
+      slowest_pass = std::max(slowest_pass, sample.backward_ns);
       least_queueing = std::min(least_queueing, sample.queueing_ns);
       count += 1;
     }
   }
   return {sum.lost_ns / count, sum.overlapped_ns / count,
-          static_cast<double>(plan.groups.size() - 1), slowest_passes, least_queueing};
+          static_cast<double>(plan.groups.size() - 1), slowest_pass, least_queueing};
 }
 
 // Runs one iteration, and combines the samples of the ranks that take part.
@@ -168,7 +167,7 @@ Nanoseconds job_queueing(const OverlapCosts& costs, const Profile& profile) {
 }
 
 std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeModel& model,
-                                                  ProbedLayers layers, int rounds) {
+                                                  ProbedLayers layers, OverlapRounds rounds) {
   if (!model.has_transfer_cost()) return std::nullopt;
   const bool real_compute = layers != ProbedLayers::kSimulated;
   // A CPU's layers vary by more than 32 buckets cost. That noise must not be multiplied for a plan
@@ -182,15 +181,18 @@ std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeMod
     if (buckets == kFewBuckets && !real_compute) break;
     probes.push_back(
         {plan_from_ends("calibration", equal_buckets(model, buckets), model.collective())});
-    round_ns += predict_iteration(model, probes.back().plan);
+    round_ns += predict_iteration(model, probes.back().plan) - model.earlier_passes();
   }
   round_ns = from_rank0(ranks.control(), round_ns);
   if (3 * round_ns > ranks.remaining()) return std::nullopt;
   for (ProbedPlan& probe : probes) {
     if (ranks.replayer() != nullptr) probe.prepared = ranks.replayer()->prepare(probe.plan);
+    probe.prepared.passes = ReplayedPasses::kLastBackward;
   }
-  // Round 0 warms up. The order rotates, so that a drift of the machine favors no plan.
-  for (int round = 0; round <= rounds && ranks.remaining() > round_ns; ++round) {
+  // Round 0 warms up short steps. The order rotates, so that a drift of the machine favors no plan.
+  const bool are_long = round_ns >= kLongStep * static_cast<double>(probes.size());
+  const int last = are_long ? rounds.of_long_steps : rounds.of_short_steps;
+  for (int round = are_long ? 1 : 0; round <= last && ranks.remaining() > round_ns; ++round) {
     for (std::size_t turn = 0; turn < probes.size(); ++turn) {
       ProbedPlan& probe = probes[(turn + static_cast<std::size_t>(round)) % probes.size()];
       const OverlapSample sample = run_probe(ranks, probe, model);
@@ -206,8 +208,8 @@ std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeMod
   OverlapCosts costs = fit_overlap_costs(
       real_compute ? probes[2].samples : std::vector<OverlapSample>(), probes[1].samples);
   std::vector<double> passes;
-  for (const OverlapSample& sample : single) passes.push_back(sample.passes_ns);
-  costs.passes_ns = median(passes);
+  for (const OverlapSample& sample : single) passes.push_back(sample.backward_ns);
+  costs.backward_ns = median(passes);
   return costs;
 }
 

@@ -18,8 +18,8 @@ namespace mergewise {
 struct OverlapCosts {
   double slowdown = 0;
   Nanoseconds bucket_overhead_ns = 0;
-  /// The median time of the slowest rank's passes in a step without overlap, or 0.
-  Nanoseconds passes_ns = 0;
+  /// The median time of the slowest rank's backward pass without overlap, or 0.
+  Nanoseconds backward_ns = 0;
   /// How much longer than calibrated a collective takes that starts while these layers run. It is
   /// negative if they are shorter than the kernels of the calibration.
   Nanoseconds queueing_ns = 0;
@@ -33,7 +33,7 @@ struct OverlapSample {
   /// and the fitted slowdown then accounts for both.
   Nanoseconds overlapped_ns = 0;
   double buckets = 0;           ///< further ones
-  Nanoseconds passes_ns = 0;    ///< The time of its own forward and backward passes.
+  Nanoseconds backward_ns = 0;  ///< The time of its own backward pass.
   Nanoseconds queueing_ns = 0;  ///< The mean over its own collectives that started under a layer.
 };
 
@@ -53,11 +53,18 @@ enum class ProbedLayers { kSimulated, kRealOnCpu, kRealOnGpu };
   return on_gpus ? ProbedLayers::kRealOnGpu : ProbedLayers::kRealOnCpu;
 }
 
-/// Measures up to `rounds` samples of each plan. `model` describes the replay of `ranks`, without
-/// these costs. Simulated layers have no slowdown. Returns nothing if the budget has no time
-/// for two rounds, or if a rank asks to stop. All ranks must call it, and get the same result.
+struct OverlapRounds {
+  int of_short_steps = 5;  ///< They follow one that warms up.
+  int of_long_steps = 5;
+};
+
+/// Measures up to `rounds` samples of each plan, in its last backward pass alone. `model` describes
+/// the replay of `ranks`, without these costs. Simulated layers have no slowdown. Returns nothing
+/// if the budget has no time for two rounds, or if a rank asks to stop. All ranks must call it, and
+/// get the same result.
 [[nodiscard]] std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks,
                                                                 const TimeModel& model,
-                                                                ProbedLayers layers, int rounds);
+                                                                ProbedLayers layers,
+                                                                OverlapRounds rounds);
 
 }  // namespace mergewise

@@ -37,7 +37,7 @@ std::vector<double> ready_times(const RankStamps& rank, std::size_t iteration, S
     if (span.activity != Activity::kBackward && span.activity != Activity::kPack) continue;
     ready.resize(std::max(ready.size(), span.index + 1));
     // Spans are in time order, so a bucket's packing overrides its backward work.
-    ready[span.index] = static_cast<double>(span.end - origin) - offset_at(rank, span.end);
+    ready[span.index] = static_cast<double>(span.end - origin);
   }
   return ready;
 }
@@ -48,8 +48,7 @@ Lateness lateness_of(const std::vector<RankStamps>& ranks, std::size_t iteration
   late.iteration_ns = static_cast<double>(first.end - first.begin);
   for (const RankStamps& rank : ranks) {
     late.behind.push_back(ready_times(rank, iteration, first.begin));
-    late.clock_error_ns =
-        std::max({late.clock_error_ns, rank.before.error_ns, rank.after.error_ns});
+    late.clock_error_ns = std::max(late.clock_error_ns, rank.clock_error_ns);
   }
   for (std::size_t bucket = 0; bucket < late.behind.front().size(); ++bucket) {
     std::vector<double> times;
@@ -67,9 +66,7 @@ Lateness lateness_of(const std::vector<RankStamps>& ranks, std::size_t iteration
 std::vector<Lateness> lateness_of(const std::vector<RankStamps>& ranks) {
   std::vector<Lateness> all;
   if (ranks.size() < 2) return all;
-  const RankStamps& first = ranks.front();
-  for (std::size_t iteration = first.first_counted(); iteration < first.iterations.size();
-       ++iteration) {
+  for (std::size_t iteration = 0; iteration < ranks.front().iterations.size(); ++iteration) {
     Lateness late = lateness_of(ranks, iteration);
     if (!late.last.empty()) all.push_back(std::move(late));
   }

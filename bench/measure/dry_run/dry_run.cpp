@@ -102,7 +102,8 @@ class CandidateList final : public PlanEvaluator {
 
   Nanoseconds iteration(const std::vector<std::size_t>& ends) override {
     const Nanoseconds time = predict_iteration(model_, ends);
-    if (ends.size() > 1) times_.push_back(time);  // One bucket is the reference.
+    // One bucket is the reference.
+    if (ends.size() > 1) times_.push_back(time - model_.earlier_passes());
     return time;
   }
   [[nodiscard]] double noise() const override { return noise_; }
@@ -117,7 +118,7 @@ class CandidateList final : public PlanEvaluator {
 // Returns the time of all searches of a set that time their candidates.
 Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
   constexpr double kTimerNoise = 0.002;
-  constexpr double kRealNoise = 0.015;
+  constexpr double kRealNoise = 0.01;
   if (config.search != SearchMode::kReplay) return 0;
   const TimeModel model(as_replayed(set.costs.profile));
   Nanoseconds total = 0;
@@ -129,8 +130,8 @@ Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
                              config.compute.mode == ComputeMode::kGemm ? kRealNoise : kTimerNoise);
     static_cast<void>(strategy->search(model, *own.given_options, candidates));
     const std::vector<std::size_t> one_bucket{model.tensor_count()};
-    total += search_time(predict_iteration(model, one_bucket), candidates.times(),
-                         config.iterations.block, candidates.noise());
+    total += search_time(predict_iteration(model, one_bucket) - model.earlier_passes(),
+                         candidates.times(), config.iterations.block);
   }
   return total;
 }
@@ -145,7 +146,7 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   for (const PlannedStrategy& own : set.strategies) {
     dry.strategies.push_back(own.strategy);
     dry.need_ns +=
-        static_cast<double>(repeats) * case_need(config, asked, own.planned.timeline.iteration_ns);
+        static_cast<double>(repeats) * case_need(config, own.planned.timeline.iteration_ns);
   }
   for (const SkippedStrategy& left : set.left_out) dry.skipped.push_back(left.strategy.strategy);
   if (!set.left_out.empty()) dry.first_skip_reason = set.left_out.front().reason;

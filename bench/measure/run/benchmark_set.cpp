@@ -37,7 +37,7 @@ std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::str
     const PlannedStrategy& strategy = set.strategies[i];
     cases.push_back(
         {fmt::format("{} / {}, {}", set.asked.title(), labels[i], counted(set.asked.ranks, "rank")),
-         strategy.planned.plan, strategy.hash, strategy.failure});
+         strategy.planned.plan, strategy.hash});
     cases[i].range = fmt::format("{}, {}, {}", range, labels[i], label_of(set.asked.compressor));
     cases[i].predicted_ns = strategy.planned.timeline.iteration_ns;
     cases[i].stream = strategy.stream;
@@ -82,7 +82,7 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.stop_requested = stop_requested;
   settings.graphs = config.graphs;
   settings.real_compute = run.real_compute;
-  settings.only_waits = only_waits(config, set.asked);
+
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
   if (replay.link != nullptr)

@@ -17,10 +17,10 @@ Nanoseconds measured_need(const RunConfig& config, const PlannedSet& set,
   Nanoseconds predicted = 0;
   double count = 0;
   for (std::size_t i = 0; i < benchmark.cases.size(); ++i) {
-    predicted += case_need(config, set.asked, set.strategies[i].planned.timeline.iteration_ns);
+    predicted += case_need(config, set.strategies[i].planned.timeline.iteration_ns);
     const BenchmarkCaseResult& outcome = benchmark.cases[i];
     if (outcome.estimate_ns <= 0) continue;
-    measured += outcome.verification_ns + case_need(config, set.asked, outcome.estimate_ns);
+    measured += outcome.verification_ns + case_need(config, outcome.estimate_ns);
     ++count;
   }
   return count > 0 ? measured / count * static_cast<double>(benchmark.cases.size()) : predicted;
@@ -28,15 +28,20 @@ Nanoseconds measured_need(const RunConfig& config, const PlannedSet& set,
 
 }  // namespace
 
-Nanoseconds case_need(const RunConfig& config, const CaseSet& set, Nanoseconds step_ns) {
-  // The timeline and the compute alone have 4 iterations together, and a short warm-up has 5.
-  const bool warms_up = !only_waits(config, set) || step_ns < kLongStep;
-  const int other_iterations = warms_up ? 9 : 4;
-  return step_ns *
-         (other_iterations + std::min(StoppingRule().min_iterations, config.iterations.max));
+Nanoseconds case_need(const RunConfig& config, Nanoseconds step_ns) {
+  constexpr int kWarmupSteps = 5;
+  const int samples = std::min(StoppingRule().min_iterations, config.iterations.max);
+  const bool is_long = step_ns >= kLongStep;
+  // A GPU's events are too costly for the timed steps of all but the plans with few buckets.
+  const bool records_apart = is_gpu(config.device) || !is_long;
+  const int warmup = is_long ? 0 : kWarmupSteps;
+  const int timeline = records_apart ? kTimelineSteps : std::max(kTimelineSteps - samples, 0);
+  return step_ns * (1 + warmup + samples + timeline);
 }
 
-int overlap_rounds(const RunConfig& config) { return std::clamp(config.iterations.max / 2, 3, 10); }
+OverlapRounds overlap_rounds(const RunConfig& config) {
+  return {.of_short_steps = std::clamp(config.iterations.max / 2, 3, 10), .of_long_steps = 3};
+}
 
 Nanoseconds guess_step(const RunConfig& config, const CaseSet& set, Nanoseconds passes_ns) {
   const Workload& workload = set.job->workload;
@@ -57,7 +62,7 @@ std::vector<Nanoseconds> guess_needs(const RunConfig& config, const std::vector<
     const Workload& workload = set.job->workload;
     const Nanoseconds step = guess_step(config, set, workload.forward_ns + workload.backward_ns());
     const std::size_t plans = is_skipped(set.job->ratio) ? 0 : set.plan_count();
-    guesses.push_back(std::max(case_need(config, set, step) * static_cast<double>(plans), 1.0));
+    guesses.push_back(std::max(case_need(config, step) * static_cast<double>(plans), 1.0));
   }
   return guesses;
 }

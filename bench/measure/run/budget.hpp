@@ -4,6 +4,7 @@
 // so a small budget finishes the first ones. Only the rest of the time is shared.
 #pragma once
 
+#include "bench/measure/calibration/overlap_costs.hpp"
 #include "bench/measure/run/plan_cases.hpp"
 #include "bench/runtime/timing/plan_benchmark.hpp"
 
@@ -14,12 +15,11 @@ namespace mergewise {
 /// The part of a set's time that all its searches may take together.
 inline constexpr double kSearchShare = 1.0 / 3;
 
-/// Returns the need of a case of this set whose iteration takes `step_ns`.
-[[nodiscard]] Nanoseconds case_need(const RunConfig& config, const CaseSet& set,
-                                    Nanoseconds step_ns);
+/// Returns the need of a case whose iteration takes `step_ns`.
+[[nodiscard]] Nanoseconds case_need(const RunConfig& config, Nanoseconds step_ns);
 
 /// Returns the rounds in which real layers measure the cost of overlap.
-[[nodiscard]] int overlap_rounds(const RunConfig& config);
+[[nodiscard]] OverlapRounds overlap_rounds(const RunConfig& config);
 
 /// Guesses the step of a typical case of a set whose forward and backward pass take `passes_ns`.
 [[nodiscard]] Nanoseconds guess_step(const RunConfig& config, const CaseSet& set,

@@ -21,23 +21,22 @@
 namespace mergewise {
 namespace {
 
-constexpr int kLayerIterations = 5;
-
-// Scales the layer times so that they add up to `pass_ns`. They were timed in a few successive
-// passes, all of which a single disturbance can slow down. `pass_ns` is more reliable, because its
-// passes are spread over a longer time.
-void scale_to_pass(Replayer::LayerTimes& times, const Profile& profile, Nanoseconds pass_ns) {
-  Nanoseconds before = profile.forward_ns;
+// Scales the layer times so that their backward pass takes `backward_ns`. They were timed in a few
+// successive passes, all of which a single disturbance can slow down. `backward_ns` is more
+// reliable, because its passes are spread over a longer time.
+void scale_to_pass(Replayer::LayerTimes& times, const Profile& profile, Nanoseconds backward_ns) {
+  Nanoseconds before = 0;
   for (const ProfileTensor& tensor : profile.tensors) before += tensor.backward_ns;
-  if (before <= 0 || pass_ns <= 0) return;
-  times.forward_ns *= pass_ns / before;
-  for (Nanoseconds& time : times.forward_steps_ns) time *= pass_ns / before;
-  for (Nanoseconds& time : times.backward_ns) time *= pass_ns / before;
+  if (before <= 0 || backward_ns <= 0) return;
+  times.forward_ns *= backward_ns / before;
+  for (Nanoseconds& time : times.forward_steps_ns) time *= backward_ns / before;
+  for (Nanoseconds& time : times.backward_ns) time *= backward_ns / before;
 }
 
 }  // namespace
 
 void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept) {
+  timed_batches_.clear();
   layer_times_.clear();
   bucket_overheads_.clear();
   calibrate_group();
@@ -137,7 +136,7 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
     testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
     const Replay replay = testbed_.make_replay({&probe, testbed_.ranks()});
     if (replay.replayer) replay.replayer->set_ranges({});
-    const auto times = measure_layers(control, replay.replayer.get(), kLayerIterations).backward_ns;
+    const auto& times = time_layers(probe.workload, replay.replayer.get()).backward_ns;
     return from_rank0(control, std::accumulate(times.begin(), times.end(), 0.0));
   };
   return {backward, largest};
@@ -183,7 +182,7 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   const bool times_layers = settings_.real_compute && !layer_times_.contains(&job);
   if (times_layers) {
     if (replayer != nullptr) replayer->set_phase(range_of(config, set) + ", layer times");
-    layer_times_[&job] = measure_layers(testbed_.control, replayer, kLayerIterations);
+    layer_times_[&job] = time_layers(job.workload, replayer);
   }
   SetCosts costs = known(set);
   Profile& profile = costs.profile;
@@ -204,12 +203,20 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   if (times_layers) {
     // These passes span a longer time than the layers' own, so a short disturbance affects them
     // less.
-    scale_to_pass(layer_times_[&job], profile, overlap.passes_ns / config.accumulation);
+    scale_to_pass(layer_times_[&job], profile, overlap.backward_ns);
     Profile scaled = known(set).profile;
     profile.forward_ns = scaled.forward_ns;
     profile.tensors = std::move(scaled.tensors);
   }
   return costs;
+}
+
+const Replayer::LayerTimes& CalibratedCosts::time_layers(const Workload& workload,
+                                                         Replayer* replayer) {
+  const std::pair key(workload.name, workload.batch);
+  if (!timed_batches_.contains(key))
+    timed_batches_.emplace(key, measure_layers(testbed_.control, replayer));
+  return timed_batches_.at(key);
 }
 
 CostModel CalibratedCosts::measure_copies(Bytes largest) {
@@ -248,7 +255,7 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   if (budget_.limited()) time = std::min(time, budget_.share() / 5);
   Lockstep ranks(testbed_.control, replayer, {.finish_by = now() + static_cast<Stamp>(time)},
                  stop_requested);
-  const int rounds = real ? overlap_rounds(settings_.config) : 5;
+  const OverlapRounds rounds = real ? overlap_rounds(settings_.config) : OverlapRounds();
   const OverlapCosts costs = measure_overlap_costs(ranks, TimeModel(profile),
                                                    probed_layers(real, settings_.on_gpus()), rounds)
                                  .value_or(OverlapCosts{});

@@ -30,6 +30,8 @@ class CalibratedCosts {
   void calibrate_group();
   [[nodiscard]] SetCosts before_waits(const CaseSet& set, bool to_slow);
   [[nodiscard]] BatchSearch batch_search(const LoadedWorkload& job);
+  [[nodiscard]] const Replayer::LayerTimes& time_layers(const Workload& workload,
+                                                        Replayer* replayer);
   [[nodiscard]] CostModel measure_copies(Bytes largest);
   [[nodiscard]] OverlapCosts measure_overlap(const CaseSet& set, Profile profile,
                                              Replayer* replayer);
@@ -41,7 +43,8 @@ class CalibratedCosts {
   std::list<RatioJobs> fitted_;  // for each number of ranks
   // The rest holds for the current ranks. With simulated compute, the overhead of a bucket depends
   // only on the compressor.
-  std::map<const LoadedWorkload*, Replayer::LayerTimes> layer_times_;
+  std::map<std::pair<std::string, std::int64_t>, Replayer::LayerTimes> timed_batches_;  // by model
+  std::map<const LoadedWorkload*, Replayer::LayerTimes> layer_times_;  // of the jobs that began
   std::map<std::string, Nanoseconds> bucket_overheads_;
   Bytes all_reduce_bytes_ = 0;  // up to which it was calibrated
 };

@@ -60,13 +60,6 @@ std::vector<CaseSet> list_sets(const RunSettings& settings, const std::set<SetKe
   return sets;
 }
 
-bool only_waits(const RunConfig& config, const CaseSet& set) {
-  const bool has_real_kernels = set.compressor.id != "none" && !set.simulated_cost;
-  const bool works = config.compute.mode == ComputeMode::kGemm ||
-                     config.buffers == BufferMode::kCopy || has_real_kernels;
-  return config.link && !is_gpu(config.device) && !works;
-}
-
 std::set<SetKey> sets_of(const std::vector<CaseRecord>& records) {
   std::set<SetKey> keys;
   for (const CaseRecord& record : records) keys.insert(set_key_of(record));

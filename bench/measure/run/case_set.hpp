@@ -52,9 +52,6 @@ struct CaseSet {
 [[nodiscard]] std::vector<CaseSet> list_sets(const RunSettings& settings,
                                              const std::set<SetKey>& finished = {});
 
-/// Returns whether the set's layers, compressor and link all wait for given times on CPUs.
-[[nodiscard]] bool only_waits(const RunConfig& config, const CaseSet& set);
-
 /// Returns the keys of the sets that these records belong to, for list_sets().
 [[nodiscard]] std::set<SetKey> sets_of(const std::vector<CaseRecord>& records);
 

@@ -2,6 +2,8 @@
 #include "bench/measure/run/expected_time.hpp"
 
 #include "bench/measure/run/budget.hpp"
+#include "bench/runtime/timing/search_evaluator.hpp"
+#include "bench/runtime/timing/timed_case.hpp"
 #include "bench/stats/stopping.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -11,6 +13,15 @@
 #include <cmath>
 
 namespace mergewise {
+namespace {
+
+// Returns a step without the passes before its last backward pass, which takes two thirds of both.
+Nanoseconds last_backward_time(const RunConfig& config, Nanoseconds passes_ns,
+                               Nanoseconds step_ns) {
+  return step_ns - (config.accumulation - 2.0 / 3) * passes_ns;
+}
+
+}  // namespace
 
 Nanoseconds example_time_on_cpu(const Workload& workload, double flops_per_s) {
   double flops = 0;
@@ -21,30 +32,33 @@ Nanoseconds example_time_on_cpu(const Workload& workload, double flops_per_s) {
 
 Nanoseconds real_layers_need(const RunConfig& config, const CaseSet& set, Nanoseconds passes_ns,
                              Nanoseconds step_ns) {
-  constexpr int kLayerPasses = 10;
   constexpr int kOverlapPlans = 3;
+  const bool is_long = passes_ns >= kLongStep;
+  const OverlapRounds rounds = overlap_rounds(config);
   const int overlap_steps =
-      set.ranks > 1 || config.link ? kOverlapPlans * (1 + overlap_rounds(config)) : 0;
-  const int steps_alone = std::min(StoppingRule().min_iterations, config.iterations.max);
-  return (kLayerPasses + config.accumulation * steps_alone) * passes_ns + overlap_steps * step_ns;
+      kOverlapPlans * (is_long ? rounds.of_long_steps : 1 + rounds.of_short_steps);
+  const bool communicates = set.ranks > 1 || config.link;
+  const int steps_alone =
+      1 + (std::min(StoppingRule().min_iterations, config.iterations.max) + 1) / 2;
+  return ((is_long ? 3 : 6) + config.accumulation * steps_alone) * passes_ns +
+         (communicates ? overlap_steps * last_backward_time(config, passes_ns, step_ns) : 0);
 }
 
 Nanoseconds expected_set_time(const RunSettings& settings, const CaseSet& set,
                               Nanoseconds passes_ns) {
-  // A search for two buckets takes about this many blocks, with the verification of its candidates.
-  constexpr double kSearchBlocks = 100;
   const RunConfig& config = settings.config;
   if (is_skipped(set.job->ratio)) return 0;
   const Nanoseconds step = guess_step(config, set, passes_ns);
   Nanoseconds time = static_cast<double>(set.plan_count() * (1 + config.nccl_sweep.size())) *
-                     case_need(config, set, step);
+                     case_need(config, step);
   if (settings.real_compute) time += real_layers_need(config, set, passes_ns, step);
   if (config.search != SearchMode::kReplay) return time;
+  const Nanoseconds candidate = last_backward_time(config, passes_ns, step);
   for (const ChoiceConfig& choice : set.strategies) {
-    // `tuned` times only three candidates.
-    const double share = choice.id == "tuned" ? 0.3 : 1;
-    if (make_strategy(choice.id)->searches())
-      time += share * kSearchBlocks * config.iterations.block * step;
+    if (!make_strategy(choice.id)->searches()) continue;
+    // A search for two buckets times about 14 candidates.
+    const std::vector candidates(choice.id == "tuned" ? 3 : 14, candidate);
+    time += search_time(candidate, candidates, config.iterations.block);
   }
   return time;
 }

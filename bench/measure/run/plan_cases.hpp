@@ -25,10 +25,9 @@ struct PlannedStrategy {
   std::optional<Options> named_options{};  ///< see CaseRecord
   bool within_optimal = true;
   std::uint64_t hash = 0;
-  std::optional<Options> given_options{};  ///< nothing unless a built-in strategy planned it
-  std::vector<Probe> probes{};             ///< the candidate plans that a search timed
-  bool cut_short = false;                  ///< The budget ended the search early.
-  std::string failure{};  ///< The error of a plan that the search tried. It fails the case.
+  std::optional<Options> given_options{};   ///< nothing unless a built-in strategy planned it
+  std::vector<Probe> probes{};              ///< the candidate plans that a search timed
+  bool cut_short = false;                   ///< The budget ended the search early.
   std::optional<CompressionError> error{};  ///< Only rank 0 computes this and the next.
   std::optional<OtherPlan> other_plan{};
   std::optional<SweptCase> swept{};
@@ -73,8 +72,8 @@ struct PlannedSet {
 
 /// The ways to get a plan that need more than the performance model.
 struct Planners {
-  /// Returns the plan of a strategy that times its candidates, and fills in `probes`, `cut_short`
-  /// and `failure`. If this is empty, such a strategy asks the model.
+  /// Returns the plan of a strategy that times its candidates, and fills in `probes` and
+  /// `cut_short`. If this is empty, such a strategy asks the model.
   std::function<MergePlan(const Strategy&, const TimeModel&, PlannedStrategy&)> search{};
   std::function<ReadyPlan(const StrategyCommand&, const Profile&)> command{};
   /// Returns why a plan with these collectives cannot run, or "". If this is empty, all can.

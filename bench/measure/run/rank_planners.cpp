@@ -5,6 +5,7 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/measure/run/stop_signals.hpp"
+#include "bench/plan/timeline.hpp"
 #include "bench/runtime/timing/search_evaluator.hpp"
 #include "bench/strategies/registry.hpp"
 
@@ -18,14 +19,14 @@ namespace {
 
 // A plan that could not be measured gets an infinite time.
 struct MeasuredEvaluator final : PlanEvaluator {
-  MeasuredEvaluator(PairedEvaluator& timer, MergePlan first)
-      : paired(timer), like(std::move(first)) {}
+  MeasuredEvaluator(SearchEvaluator& timer, MergePlan first)
+      : timed(timer), like(std::move(first)) {}
   Nanoseconds iteration(const std::vector<std::size_t>& ends) override {
-    return paired.time(plan_from_ends(like.strategy, ends, like.groups[0].collective));
+    return timed.time(plan_from_ends(like.strategy, ends, like.groups[0].collective));
   }
-  [[nodiscard]] double noise() const override { return paired.noise(); }
+  [[nodiscard]] double noise() const override { return timed.noise(); }
 
-  PairedEvaluator& paired;
+  SearchEvaluator& timed;
   MergePlan like;
 };
 
@@ -128,16 +129,17 @@ Planners planners_on_ranks(Testbed& testbed, const CaseSet& set, const Replay& r
     SearchProgress progress(testbed, set, own.strategy);
     EvaluatorSettings settings = search_settings(testbed, set, own.strategy, budget);
     settings.observe = [&](double against_one_bucket) { progress.add(against_one_bucket); };
-    PairedEvaluator paired(
-        testbed.control, replay.replayer.get(), single,
-        [&](const MergePlan& plan) { return hash_of(set, plan); }, settings);
-    MeasuredEvaluator evaluator(paired, single);
+    settings.earlier_passes_ns = model.earlier_passes();
+    settings.predict = [&](const MergePlan& plan) { return predict_iteration(model, plan); };
+    settings.hash_of = [&](const MergePlan& plan) { return hash_of(set, plan); };
+    SearchEvaluator timed(testbed.control, replay.replayer.get(), single, settings);
+    MeasuredEvaluator evaluator(timed, single);
     MergePlan plan = strategy.search(model, own.given_options.value(), evaluator);
-    if (paired.interrupted()) throw StoppedBySignal();
-    progress.finish(paired.out_of_budget());
-    own.probes = paired.probes();
-    own.cut_short = paired.out_of_budget();
-    own.failure = paired.failure();
+    if (timed.interrupted()) throw StoppedBySignal();
+    progress.finish(timed.out_of_budget());
+    own.probes = timed.probes();
+    own.cut_short = timed.out_of_budget();
+
     return plan;
   };
   const auto command = [&](const StrategyCommand& given, const Profile& profile) {

@@ -310,9 +310,6 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
                [](const MeasuredSpan& span) { return span.rank == 0; });
   record.timed.clocks = clocks;
   set_flags(record, strategy.cut_short);
-  const bool has_share = !sends_nothing(record.outcome.flags) && !why_untimed(record.outcome.flags);
-  if (has_share && !measured.has_typical_timeline)
-    record.outcome.flags.add(Flag::kUntypicalTimeline);
   return record;
 }
 

@@ -184,7 +184,8 @@ bool CalibrationSession::measure_overlap() {
                  stop_requested);
   const TimeModel model(make_profile(workload, control_.size(), group_.costs));
   record_.overlap = measure_overlap_costs(
-      ranks, model, probed_layers(real, is_gpu(request_.device)), real ? 15 : 5);
+      ranks, model, probed_layers(real, is_gpu(request_.device)),
+      real ? OverlapRounds{.of_short_steps = 15, .of_long_steps = 15} : OverlapRounds());
   if (!record_.overlap && !ranks.interrupted()) {
     record_.notes.push_back(
         fmt::format("the cost of overlap: the budget of {} had no time to measure it",

@@ -414,13 +414,8 @@ void Replayer::enqueue_waiting_forward(const Pass& pass) {
   }
 }
 
-// An iteration starts with the forward pass. If the plan overlaps communication with the next
-// forward pass, it starts with the backward pass instead.
-void Replayer::enqueue_iteration(const Pass& pass) {
-  const Range range = ranges_.open(*compute_stream_, {RangeKind::kIteration, pass.plan.strategy});
+void Replayer::enqueue_earlier_passes(const Pass& pass) {
   const bool reaches_forward = pass.plan.reaches_forward();
-  compute_.resume(*compute_stream_);
-  open(pass, Lane::kCompute);
   for (int batch = 1; batch < iteration_.accumulation; ++batch) {
     enqueue_early_micro_batch({pass.plan, pass.backward_start,
                                batch <= kMaxShownMicroBatches ? pass.spans : nullptr,
@@ -430,6 +425,16 @@ void Replayer::enqueue_iteration(const Pass& pass) {
     close(pass, reaches_forward ? Activity::kForward : Activity::kBackward, 0);
   }
   if (!reaches_forward) enqueue_forward(pass);
+}
+
+// An iteration starts with the forward pass. If the plan overlaps communication with the next
+// forward pass, it starts with the backward pass instead.
+void Replayer::enqueue_iteration(const Pass& pass) {
+  const Range range = ranges_.open(*compute_stream_, {RangeKind::kIteration, pass.plan.strategy});
+  const bool reaches_forward = pass.plan.reaches_forward();
+  compute_.resume(*compute_stream_);
+  open(pass, Lane::kCompute);
+  if (pass.plan.passes == ReplayedPasses::kAll) enqueue_earlier_passes(pass);
   enqueue_communicating_backward(pass);
   if (reaches_forward) {
     enqueue_waiting_forward(pass);

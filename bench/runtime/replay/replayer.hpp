@@ -56,6 +56,8 @@ struct Iteration {
   std::vector<std::size_t> forward_step;
 };
 
+enum class ReplayedPasses { kAll, kLastBackward };
+
 /// A plan that is ready to run, with each bucket's element range and events. Replayer::prepare()
 /// creates it.
 struct PreparedPlan {
@@ -101,6 +103,10 @@ struct PreparedPlan {
   /// It is set if the all-gathers carry weights of another type, and leave the gradients in shards.
   std::optional<WeightMessages> weights{};
   CommunicationStream stream = CommunicationStream::kCommon;
+  /// The passes before the last backward pass take the same time with any buckets that all arrive
+  /// within the step, so a comparison of such plans may leave them out.
+  ReplayedPasses passes = ReplayedPasses::kAll;
+  std::vector<SpanRecorder> recorders{};  ///< one for each iteration of its longest recorded block
 
   /// Returns the elements that this bucket's collective carries, without padding.
   [[nodiscard]] std::size_t carried_elements(std::size_t bucket) const;
@@ -160,11 +166,15 @@ class Replayer {
   /// all-reduce of one element then realigns the ranks. It does not allocate if `stamps` has the
   /// capacity and a block this long ran before.
   void run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps);
-  /// Runs iterations and records timestamps around every stage of every bucket. This adds overhead,
-  /// so it is never used for the reported iteration times. With `watches_host`, the spans show
-  /// where the device waited for the calling thread.
+  /// Runs iterations like run(), but without a graph, and records timestamps around every stage of
+  /// every bucket. With `watches_host`, the spans show where the device waited for the calling
+  /// thread. That must be the same in all calls for one plan.
   [[nodiscard]] std::vector<IterationStamps> run_with_spans(PreparedPlan& plan, int iterations,
                                                             bool watches_host = false);
+  /// Creates the events of such a block. Call it before the barrier of a timed block.
+  void make_recorders(PreparedPlan& plan, int iterations, bool watches_host = false);
+  /// Returns an upper bound on the events that record one iteration.
+  [[nodiscard]] std::size_t span_events(const PreparedPlan& plan) const;
   /// Runs one iteration, and returns how long the calling thread took to enqueue it. It lets the
   /// streams drain every few layers, outside that time, so a full launch queue adds nothing.
   [[nodiscard]] Nanoseconds time_enqueueing(PreparedPlan& plan);
@@ -237,6 +247,7 @@ class Replayer {
   void launch(PreparedPlan& plan);
   void end_block(PreparedPlan& plan);
   void enqueue_iteration(const Pass& pass);
+  void enqueue_earlier_passes(const Pass& pass);
   void enqueue_forward(const Pass& pass);
   void enqueue_forward(const Pass& pass, std::size_t begin, std::size_t end);
   void enqueue_backward(const Pass& pass);

@@ -139,24 +139,34 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
   for (std::size_t i = 0; i < count; ++i) stamps.push_back(ends_[i]->stamp());
 }
 
+// A bucket needs two events each for its backward work, its transfer, its unpacking and the
+// forward work that waits for it.
+std::size_t Replayer::span_events(const PreparedPlan& plan) const {
+  return plan.buckets.size() * ((plan.reaches_forward() ? 8 : 6) + stages()) *
+             std::min<std::size_t>(sending_micro_batches(plan), kMaxShownMicroBatches + 1) +
+         2 * static_cast<std::size_t>(std::min(iteration_.accumulation, kMaxShownMicroBatches) + 3);
+}
+
+void Replayer::make_recorders(PreparedPlan& plan, int iterations, bool watches_host) {
+  while (std::ssize(plan.recorders) < iterations)
+    plan.recorders.emplace_back(device_, span_events(plan), watches_host);
+}
+
 std::vector<IterationStamps> Replayer::run_with_spans(PreparedPlan& plan, int iterations,
                                                       bool watches_host) {
-  // A bucket needs two events each for its backward work, its transfer, its unpacking and the
-  // forward work that waits for it.
-  const std::size_t events =
-      plan.buckets.size() * ((plan.reaches_forward() ? 8 : 6) + stages()) *
-          std::min<std::size_t>(sending_micro_batches(plan), kMaxShownMicroBatches + 1) +
-      2 * static_cast<std::size_t>(std::min(iteration_.accumulation, kMaxShownMicroBatches) + 3);
-  std::vector<SpanRecorder> spans;
-  for (int i = 0; i < iterations; ++i) spans.emplace_back(device_, events, watches_host);
+  make_recorders(plan, iterations, watches_host);
+  const auto spans = std::span(plan.recorders).first(static_cast<std::size_t>(iterations));
   const BlockRange block = ranges_.open_block();
   begin_block(plan, iterations);
   for (std::size_t i = 0; i < spans.size(); ++i) {
+    const Range step = ranges_.open_step(*compute_stream_);
+    spans[i].clear();
     communicator_.mark_waits([own = &spans[i]](Stream& stream) { own->mark_wait(stream); });
     enqueue_iteration({plan, *backward_starts_[i], &spans[i]});
     communicator_.mark_waits({});
     compute_stream_->record(*ends_[i]);
   }
+  if (while_running_) while_running_();
   end_block(plan);
   std::vector<IterationStamps> result;
   Stamp begin = start_->stamp();

@@ -11,6 +11,12 @@ SpanRecorder::SpanRecorder(Device& device, std::size_t events, bool watches_host
   marked_.reserve(events);
 }
 
+void SpanRecorder::clear() {
+  used_ = used_wait_marks_ = 0;
+  resumed_ = 0;
+  marked_.clear();
+}
+
 Event* SpanRecorder::mark(Stream& stream) {
   Event* const event = events_.at(used_++).get();
   stream.record(*event);
@@ -26,11 +32,12 @@ void SpanRecorder::close(Lane lane, Stream& stream, Activity activity, std::size
   const Event* begin = last;
   last = mark(stream);
   marked_.push_back(
-      {lane, activity, index, begin, last, Stage::kWhole, resumed_, now(), wait_marks_.size()});
+      {lane, activity, index, begin, last, Stage::kWhole, resumed_, now(), used_wait_marks_});
 }
 
 void SpanRecorder::mark_wait(Stream& communication) {
-  communication.record(*wait_marks_.emplace_back(device_->create_event()));
+  if (used_wait_marks_ == wait_marks_.size()) wait_marks_.push_back(device_->create_event());
+  communication.record(*wait_marks_[used_wait_marks_++]);
 }
 
 void SpanRecorder::close_stage(Stream& communication, Stage stage, std::size_t index) {

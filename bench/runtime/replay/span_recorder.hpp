@@ -42,14 +42,17 @@ class SpanRecorder {
   /// Creates `events` events, so that the iteration creates none. Each call below takes one.
   SpanRecorder(Device& device, std::size_t events, bool watches_host);
 
+  /// Forgets the spans, so that the events can record another iteration.
+  void clear();
+
   /// Starts the stream's next span here.
   void open(Lane lane, Stream& stream);
   /// Ends a span that began at the stream's last open() or close(), and starts the next one.
   void close(Lane lane, Stream& stream, Activity activity, std::size_t index);
   /// Ends a stage of the transfer that is open on the communication stream, and starts the next.
   void close_stage(Stream& communication, Stage stage, std::size_t index);
-  /// Begins or ends a wait of a slowed link, within the open span of the communication stream. It
-  /// creates its own event, which takes far less time than such a wait.
+  /// Begins or ends a wait of a slowed link, within the open span of the communication stream. The
+  /// first iteration creates these events, which takes far less time than such a wait.
   void mark_wait(Stream& communication);
   /// Notes that the host has enqueued a collective. The open span of compute has no earlier work.
   void resume_compute() { resumed_ = now(); }
@@ -75,6 +78,7 @@ class SpanRecorder {
   bool watches_host_;
   Stamp resumed_ = 0;
   std::size_t used_ = 0;  // of the events
+  std::size_t used_wait_marks_ = 0;
   std::vector<std::unique_ptr<Event>> events_;
   std::vector<std::unique_ptr<Event>> wait_marks_;  // the beginning and the end of each wait
   std::array<Event*, 2> last_{};                    // by Lane

@@ -2,6 +2,7 @@
 #include "bench/runtime/replay/spans.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/core/median.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 #include "bench/stats/summary.hpp"
 #include "bench/stats/time_ranges.hpp"
@@ -9,7 +10,6 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
-#include <map>
 
 namespace mergewise {
 namespace {
@@ -32,10 +32,8 @@ struct TimedIteration {
 };
 
 // Counted from `origin` (a stamp of rank 0), so that doubles hold nanoseconds exactly.
-TimedIteration on_common_clock(const RankStamps& rank, const IterationStamps& stamps,
-                               Stamp origin) {
-  const double offset = offset_at(rank, stamps.begin);
-  const auto shift = [&](Stamp stamp) { return static_cast<double>(stamp - origin) - offset; };
+TimedIteration counted_from(Stamp origin, const IterationStamps& stamps) {
+  const auto shift = [&](Stamp stamp) { return static_cast<double>(stamp - origin); };
   TimedIteration result{shift(stamps.begin), shift(stamps.end), {}};
   for (const StampedSpan& span : stamps.spans) {
     result.spans.push_back({span.lane, span.activity, span.index, shift(span.begin),
@@ -147,103 +145,80 @@ std::vector<double> last_arrivals(const std::vector<TimedIteration>& of_ranks) {
 }
 
 struct RecordedIteration {
-  Nanoseconds length_ns = 0;                       // on the slowest rank
-  std::vector<std::vector<MeasuredSpan>> spans{};  // by rank
-  std::vector<Nanoseconds> lengths_ns{};           // by rank
-  Breakdown breakdown{};                           // mean over the ranks
+  Nanoseconds length_ns = 0;          // on the slowest rank
+  std::vector<MeasuredSpan> spans{};  // of all ranks
+  Breakdown breakdown{};              // mean over the ranks
 };
 
 RecordedIteration recorded_iteration(const std::vector<RankStamps>& ranks, std::size_t index) {
-  const Stamp origin = ranks[0].iterations[0].begin;
-  RecordedIteration recorded;
   std::vector<TimedIteration> of_ranks;
-  for (const RankStamps& rank : ranks) {
-    of_ranks.push_back(on_common_clock(rank, rank.iterations.at(index), origin));
-    recorded.lengths_ns.push_back(of_ranks.back().end - of_ranks.back().begin);
-  }
-  recorded.length_ns = std::ranges::max(recorded.lengths_ns);
+  for (const RankStamps& rank : ranks)
+    of_ranks.push_back(counted_from(ranks[0].iterations[index].begin, rank.iterations.at(index)));
   const auto arrivals = last_arrivals(of_ranks);
+  RecordedIteration recorded;
   for (std::size_t r = 0; r < ranks.size(); ++r) {
-    recorded.spans.push_back(spans_of(ranks[r].rank, of_ranks[r], arrivals));
-    add_breakdown(recorded.breakdown, recorded.spans[r], recorded.lengths_ns[r]);
+    std::vector<MeasuredSpan> spans = spans_of(ranks[r].rank, of_ranks[r], arrivals);
+    const Nanoseconds length_ns = of_ranks[r].end - of_ranks[r].begin;
+    add_breakdown(recorded.breakdown, spans, length_ns);
+    recorded.length_ns = std::max(recorded.length_ns, length_ns);
+    std::ranges::move(spans, std::back_inserter(recorded.spans));
   }
   divide(recorded.breakdown, static_cast<double>(ranks.size()));
   return recorded;
 }
 
-// Returns the time that is too short to tell two iterations apart.
-Nanoseconds negligible_time(const std::vector<RecordedIteration>& recorded) {
-  // Waking a thread can take this long.
-  constexpr Nanoseconds kWakeUp = 500e3;
-  // A pause within this share of the communication changes the hidden share by at most 5 points.
-  constexpr double kShareOfCommunication = 0.05;
-  Nanoseconds busy = std::numeric_limits<double>::infinity();
-  for (const RecordedIteration& one : recorded) busy = std::min(busy, one.breakdown.busy_ns);
-  return std::max(kShareOfCommunication * busy, kWakeUp);
-}
-
-// Drops the iterations that are not as long as the timed steps, but keeps the closest. Returns
-// whether that is as long.
-bool keep_usual_lengths(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
-  // Recording itself takes some time.
-  constexpr double kShareOfStep = 0.005;
-  const auto distance = [&](const RecordedIteration& one) {
-    return std::abs(one.length_ns - timed.median_ns);
+// Medians do not add up by themselves. So the exposed time follows from the median share, and the
+// length of the step from its parts.
+Breakdown median_breakdown(const std::vector<Breakdown>& steps) {
+  const auto median_of = [&](const auto& figure) {
+    std::vector<double> values;
+    for (const Breakdown& step : steps) values.push_back(figure(step));
+    return median(values);
   };
-  const Nanoseconds allowed =
-      std::max({timed.noise_ns, kShareOfStep * timed.median_ns, negligible_time(recorded)});
-  const Nanoseconds least = distance(*std::ranges::min_element(recorded, {}, distance));
-  std::erase_if(recorded, [&](const RecordedIteration& one) {
-    return distance(one) > std::max(allowed, least);
-  });
-  return least <= allowed;
-}
-
-// Drops the iterations that are not typical, but never all. Returns whether the rest is typical.
-bool keep_typical(std::vector<RecordedIteration>& recorded, const TypicalStep& timed) {
-  // An iteration of another length can confirm a hidden time too: its pause was exposed.
-  std::vector<Nanoseconds> hidden_times;
-  for (const RecordedIteration& one : recorded) hidden_times.push_back(one.breakdown.hidden_ns);
-  const Nanoseconds allowed =
-      std::max(negligible_time(recorded), timed.only_waits ? 0 : timed.noise_ns);
-  const auto stands_alone = [&](const RecordedIteration& one) {
-    const auto is_alike = [&](Nanoseconds hidden) {
-      return std::abs(hidden - one.breakdown.hidden_ns) <= allowed;
-    };
-    return std::ranges::count_if(hidden_times, is_alike) < 2;
-  };
-  const bool has_usual_length = keep_usual_lengths(recorded, timed);
-  if (std::ranges::all_of(recorded, stands_alone)) return false;
-  std::erase_if(recorded, stands_alone);
-  return has_usual_length;
+  Breakdown middle{.labels_ns = steps.front().labels_ns,
+                   .busy_ns = median_of([](const Breakdown& step) { return step.busy_ns; })};
+  for (const Breakdown& step : steps) {
+    if (step.busy_ns > 0) middle.hidden_shares.push_back(step.hidden_ns / step.busy_ns);
+  }
+  if (!middle.hidden_shares.empty())
+    middle.hidden_ns = middle.busy_ns * median(middle.hidden_shares);
+  middle.exposed_ns = middle.busy_ns - middle.hidden_ns;
+  Nanoseconds waited_ns = 0;
+  for (std::size_t i = 0; i < middle.labels_ns.size(); ++i) {
+    auto& [label, time] = middle.labels_ns[i];
+    time = median_of([i](const Breakdown& step) { return step.labels_ns[i].second; });
+    if (label == "wait") waited_ns = time = std::min(time, middle.exposed_ns);
+  }
+  for (auto& [label, time] : middle.labels_ns) {
+    if (label == "transfer") time = middle.exposed_ns - waited_ns;
+    middle.iteration_ns += time;
+  }
+  return middle;
 }
 
 constexpr std::size_t kSpanNumbers = 8;
 
 }  // namespace
 
-double offset_at(const RankStamps& rank, Stamp at) {
-  const double span = static_cast<double>(rank.after.at - rank.before.at);
-  if (span <= 0) return rank.before.offset_ns;
-  const double part = static_cast<double>(at - rank.before.at) / span;
-  return rank.before.offset_ns + part * (rank.after.offset_ns - rank.before.offset_ns);
-}
-
-void append_recording(std::vector<RankStamps>& ranks, const std::vector<RankStamps>& later) {
-  MERGEWISE_CHECK(ranks.size() == later.size(), "the same ranks were recorded");
-  for (std::size_t r = 0; r < ranks.size(); ++r) {
-    RankStamps& all = ranks[r];
-    all.counts_first = all.first_counted() == 0;
-    for (std::size_t k = later[r].first_counted(); k < later[r].iterations.size(); ++k)
-      all.iterations.push_back(later[r].iterations[k]);
-    all.after = later[r].after;
+void RankStamps::add_block(std::vector<IterationStamps> block, const ClockSample& before,
+                           const ClockSample& after) {
+  clock_error_ns = std::max({clock_error_ns, before.error_ns, after.error_ns});
+  const auto between = static_cast<double>(std::max<Stamp>(after.at - before.at, 1));
+  for (IterationStamps& iteration : block) {
+    const double part = static_cast<double>(iteration.begin - before.at) / between;
+    const Stamp offset = std::llround(std::lerp(before.offset_ns, after.offset_ns, part));
+    iteration.begin -= offset;
+    iteration.end -= offset;
+    for (StampedSpan& span : iteration.spans) {
+      span.begin -= offset;
+      span.end -= offset;
+    }
+    iterations.push_back(std::move(iteration));
   }
 }
 
 std::string encode(const RankStamps& stamps) {
-  const std::vector<double> clock{stamps.before.offset_ns, stamps.before.error_ns,
-                                  stamps.after.offset_ns, stamps.after.error_ns};
-  std::vector<Stamp> values{stamps.rank, stamps.before.at, stamps.after.at};
+  std::vector<Stamp> values{stamps.rank, static_cast<Stamp>(std::ceil(stamps.clock_error_ns))};
   for (const IterationStamps& it : stamps.iterations) {
     values.insert(values.end(), {it.begin, it.end, static_cast<Stamp>(it.spans.size())});
     for (const StampedSpan& span : it.spans) {
@@ -253,19 +228,15 @@ std::string encode(const RankStamps& stamps) {
                                    static_cast<Stamp>(span.paced_by_host), span.slowed_by});
     }
   }
-  return to_bytes(clock) + to_bytes(values);
+  return to_bytes(values);
 }
 
 RankStamps decode(std::string_view bytes) {
-  constexpr std::size_t kClockBytes = 4 * sizeof(double);
-  MERGEWISE_CHECK(bytes.size() >= kClockBytes + 3 * sizeof(Stamp), "stamps are complete");
-  const auto clock = from_bytes<double>(bytes.substr(0, kClockBytes));
-  const auto values = from_bytes<Stamp>(bytes.substr(kClockBytes));
-  RankStamps result;
-  result.rank = static_cast<int>(values[0]);
-  result.before = {values[1], clock[0], clock[1]};
-  result.after = {values[2], clock[2], clock[3]};
-  for (std::size_t at = 3; at + 3 <= values.size();) {
+  const auto values = from_bytes<Stamp>(bytes);
+  MERGEWISE_CHECK(values.size() >= 2, "stamps are complete");
+  RankStamps result{.rank = static_cast<int>(values[0]),
+                    .clock_error_ns = static_cast<Nanoseconds>(values[1])};
+  for (std::size_t at = 2; at + 3 <= values.size();) {
     IterationStamps it{values[at], values[at + 1], {}};
     const auto count = static_cast<std::size_t>(values[at + 2]);
     at += 3;
@@ -280,59 +251,56 @@ RankStamps decode(std::string_view bytes) {
   return result;
 }
 
-SpanSummary summarize_spans(const std::vector<RankStamps>& ranks,
-                            std::optional<TypicalStep> timed) {
+SpanSummary summarize_spans(const std::vector<RankStamps>& ranks) {
   MERGEWISE_CHECK(!ranks.empty() && !ranks[0].iterations.empty(), "there are stamps");
-  std::vector<RecordedIteration> recorded;
-  for (std::size_t k = ranks[0].first_counted(); k < ranks[0].iterations.size(); ++k)
-    recorded.push_back(recorded_iteration(ranks, k));
   SpanSummary summary;
-  if (timed) summary.is_typical = keep_typical(recorded, *timed);
-  for (const RecordedIteration& one : recorded) {
-    for (std::size_t r = 0; r < ranks.size(); ++r)
-      add_breakdown(summary.breakdown, one.spans[r], one.lengths_ns[r]);
-    summary.iterations_ns.push_back(one.length_ns);
+  std::vector<Breakdown> steps;
+  // The spans of all ranks are large, so only those of one iteration exist at a time.
+  for (std::size_t k = 0; k < ranks[0].iterations.size(); ++k) {
+    RecordedIteration recorded = recorded_iteration(ranks, k);
+    steps.push_back(std::move(recorded.breakdown));
+    summary.iterations_ns.push_back(recorded.length_ns);
   }
-  divide(summary.breakdown, static_cast<double>(recorded.size() * ranks.size()));
-  for (const RankStamps& rank : ranks) {
-    summary.breakdown.clock_error_ns =
-        std::max({summary.breakdown.clock_error_ns, rank.before.error_ns, rank.after.error_ns});
-  }
-  std::ranges::stable_sort(recorded, {}, &RecordedIteration::length_ns);
-  for (const std::vector<MeasuredSpan>& of_rank : recorded[(recorded.size() - 1) / 2].spans)
-    summary.spans.insert(summary.spans.end(), of_rank.begin(), of_rank.end());
+  Breakdown& middle = summary.breakdown = median_breakdown(steps);
+  middle.clock_error_ns =
+      std::ranges::max_element(ranks, {}, &RankStamps::clock_error_ns)->clock_error_ns;
+  const auto nearest = std::ranges::min_element(steps, {}, [&](const Breakdown& step) {
+    return std::abs(step.iteration_ns - middle.iteration_ns) +
+           std::abs(step.hidden_ns - middle.hidden_ns);
+  });
+  summary.spans =
+      recorded_iteration(ranks, static_cast<std::size_t>(nearest - steps.begin())).spans;
   return summary;
 }
 
-std::string encode_summary(const SpanSummary& summary) {
+std::string encode_breakdown(const Breakdown& breakdown) {
   // A new member of Breakdown does not compile until it is named here.
-  const auto& [labels, iteration, busy, exposed, hidden, observer, clock_error] = summary.breakdown;
-  std::string bytes = to_bytes(std::vector<double>{iteration, busy, exposed, hidden, observer,
-                                                   clock_error, summary.is_typical ? 1.0 : 0.0});
+  const auto& [labels, iteration, busy, exposed, hidden, observer, clock_error, shares] = breakdown;
+  std::string bytes =
+      to_bytes(std::vector<double>{iteration, busy, exposed, hidden, observer, clock_error});
   for (const auto& [label, time] : labels)
     bytes += to_bytes(std::vector<double>{time}) + label + '\n';
   return bytes;
 }
 
-SpanSummary decode_summary(std::string_view bytes) {
+Breakdown decode_breakdown(std::string_view bytes) {
   const auto next_number = [&bytes] {
     const double number = from_bytes<double>(bytes.substr(0, sizeof(double))).at(0);
     bytes.remove_prefix(sizeof(double));
     return number;
   };
-  SpanSummary summary;
-  auto& [labels, iteration, busy, exposed, hidden, observer, clock_error] = summary.breakdown;
+  Breakdown breakdown;
+  auto& [labels, iteration, busy, exposed, hidden, observer, clock_error, shares] = breakdown;
   for (Nanoseconds* time : {&iteration, &busy, &exposed, &hidden, &observer, &clock_error})
     *time = next_number();
-  summary.is_typical = next_number() > 0;
   while (!bytes.empty()) {
     const Nanoseconds time = next_number();
     const std::size_t end = bytes.find('\n');
-    MERGEWISE_CHECK(end != std::string_view::npos, "a summary is complete");
+    MERGEWISE_CHECK(end != std::string_view::npos, "a breakdown is complete");
     labels.emplace_back(bytes.substr(0, end), time);
     bytes.remove_prefix(end + 1);
   }
-  return summary;
+  return breakdown;
 }
 
 Nanoseconds collectives_time(const std::vector<RankStamps>& ranks) {

@@ -24,7 +24,6 @@ struct BenchmarkCase {
   std::string label;  ///< for phases and progress: "resnet50 / wfbp"
   MergePlan plan;
   std::uint64_t hash = 0;  ///< of (plan, tensor sizes, compressor): compared across ranks
-  std::string failure{};   ///< an earlier failure, equal on all ranks; the case is then not run
   /// If the case has its own communicator, these replace the benchmark's replayer and link.
   Replayer* replayer = nullptr;
   const EmulatedLink* link = nullptr;
@@ -50,15 +49,13 @@ struct BenchmarkSettings {
   std::function<LinkCounts()> link_counts;  ///< of this rank's emulated link; empty without one
   bool graphs = false;           ///< iterations are launched as graphs, where the device has them
   WatchActivity watch_activity;  ///< empty if device activity is not recorded
-  /// The speed of real compute varies. Compute alone then runs in every round, and no case stops at
-  /// its target before the others do, so that all medians cover the same time.
+  /// The speed of real compute varies. Compute alone then runs in the rounds too, and no case stops
+  /// at its target before the others do, so that all medians cover the same time.
   bool real_compute = false;
-  /// The layers, the compressor and the link all wait for given times on the host. No clock rate,
-  /// cache or connection then has to settle before a long step takes its final time.
-  bool only_waits = false;
+  int rounds_per_compute_alone = 2;
   /// Times the enqueueing of each plan, because a GPU may run faster than its host launches.
   bool watches_host = false;
-  /// Measures compute alone again before each span pass, so that the two can be compared.
+  /// Measures compute alone again before each separate timeline, so that the two can be compared.
   bool interleave_compute_alone = false;
   std::string range;  ///< the workload's name in profilers: "resnet50, batch 32"
   /// Is called with the case's index while the device works on a measured block. It may be empty.
@@ -67,7 +64,7 @@ struct BenchmarkSettings {
 
 struct BenchmarkCaseResult {
   bool verified = false;
-  std::string failure;  ///< the first rank's verification error, or the case's earlier failure
+  std::string failure;  ///< the first rank's verification error
   /// The earlier case with the same plan, whose `stamps` count for this one too.
   std::optional<std::size_t> same_plan_as;
   Nanoseconds verification_ns = 0;     ///< with filling and checking the gradients, on this rank
@@ -85,7 +82,6 @@ struct BenchmarkCaseResult {
   std::optional<Nanoseconds> enqueue_ns;  ///< of a step, on the slowest host thread
   std::optional<LaunchTimes> launches;    ///< only with graphs
   std::optional<Breakdown> breakdown;     ///< of iterations launched without a graph
-  bool has_typical_timeline = true;       ///< A recorded step was like the timed ones.
   std::optional<Account> account;         ///< also without a graph
   std::vector<MeasuredSpan> spans;        ///< of all ranks; known on rank 0 only
   std::vector<RankStamps> stamps;         ///< that the spans were made of; likewise

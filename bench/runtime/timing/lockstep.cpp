@@ -112,6 +112,28 @@ std::vector<Nanoseconds> Lockstep::run_block(PreparedPlan& plan, int iterations)
       mine.push_back(static_cast<double>(stamps_[i] - stamps_[i - 1]));
     }
   }
+  return longest_of(mine, iterations);
+}
+
+// The clock is sampled while no rank works on the block, since that keeps rank 0 busy.
+std::vector<Nanoseconds> Lockstep::record_block(PreparedPlan& plan, int iterations,
+                                                bool watches_host, RankStamps& mine) {
+  if (replayer_ == nullptr) return run_block(plan, iterations);
+  replayer_->make_ready(plan);
+  replayer_->make_recorders(plan, iterations, watches_host);
+  const ClockSample before = control_.sample_clock();
+  control_.barrier();
+  std::vector<IterationStamps> block = replayer_->run_with_spans(plan, iterations, watches_host);
+  std::vector<Nanoseconds> lengths;
+  for (const IterationStamps& iteration : block)
+    lengths.push_back(static_cast<double>(iteration.end - iteration.begin));
+  std::vector<Nanoseconds> longest = longest_of(lengths, iterations);
+  mine.add_block(std::move(block), before, control_.sample_clock());
+  return longest;
+}
+
+std::vector<Nanoseconds> Lockstep::longest_of(const std::vector<Nanoseconds>& mine,
+                                              int iterations) {
   auto longest = from_bytes<double>(combine(to_bytes(mine), [iterations](const auto& all) {
     return to_bytes(longest_and_balance(all, iterations));
   }));

@@ -5,6 +5,7 @@
 
 #include "bench/distributed/control/control_plane.hpp"
 #include "bench/runtime/replay/replayer.hpp"
+#include "bench/runtime/replay/spans.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -35,6 +36,9 @@ class Lockstep {
                                     const ControlPlane::Combiner& on_rank0);
   /// Runs a block after a barrier, and returns each iteration's maximum time over the ranks.
   [[nodiscard]] std::vector<Nanoseconds> run_block(PreparedPlan& plan, int iterations);
+  /// Does the same without a graph, and adds this rank's timelines to `mine`.
+  [[nodiscard]] std::vector<Nanoseconds> record_block(PreparedPlan& plan, int iterations,
+                                                      bool watches_host, RankStamps& mine);
   /// Returns the mean time of a rank in the latest block, divided by the time that was returned.
   [[nodiscard]] double balance() const { return balance_; }
   struct Verified {
@@ -66,6 +70,8 @@ class Lockstep {
 
  private:
   [[nodiscard]] Nanoseconds left() const;
+  [[nodiscard]] std::vector<Nanoseconds> longest_of(const std::vector<Nanoseconds>& mine,
+                                                    int iterations);
 
   ControlPlane& control_;
   Replayer* replayer_;

@@ -21,9 +21,6 @@ namespace {
 // This stands for compute alone among the indices of the cases.
 constexpr auto kComputeAlone = static_cast<std::size_t>(-1);
 
-// Finding a late rank takes so many recorded steps, of any plans.
-constexpr int kStepsForLateRank = 6;
-
 // Decides which pass of which case runs next, and whether the budget has time for it.
 class PlanBenchmark {
  public:
@@ -35,8 +32,6 @@ class PlanBenchmark {
         settings_(settings),
         observer_(observer),
         spare_ns_(from_rank0(control, settings.spare_ns)),
-        distinct_plans_(std::ranges::count_if(
-            cases, [](const BenchmarkCase& own) { return !own.same_plan_as; })),
         random_(settings.seed) {
     result_.cases.resize(cases.size());
   }
@@ -80,20 +75,19 @@ class PlanBenchmark {
     return order;
   }
 
-  [[nodiscard]] int recorded_steps(std::size_t i) const {
-    return timed_[i].has_long_steps() && 2 * distinct_plans_ >= kStepsForLateRank
-               ? 2
-               : kSpanIterations - 1;
-  }
+  [[nodiscard]] Nanoseconds span_time(std::size_t i) const { return estimate(i) * kSpanIterations; }
 
-  [[nodiscard]] Nanoseconds span_time(std::size_t i) const {
-    return estimate(i) * timed_[i].span_steps(recorded_steps(i));
+  // Returns the time of the steps that a case's timeline still lacks.
+  [[nodiscard]] Nanoseconds timeline_time(std::size_t i) const {
+    return estimate(i) * std::max(kTimelineSteps - timed_[i].recorded_steps(), 0);
   }
 
   // Estimates the time of all passes that follow the measured blocks.
   [[nodiscard]] Nanoseconds closing_time(std::size_t i) const {
-    return span_time(i) *
-               ((settings_.watch_activity ? 2 : 1) + (settings_.interleave_compute_alone ? 1 : 0)) +
+    const bool records_apart = !timed_[i].records_timed_steps();
+    const bool repeats_compute = records_apart && settings_.interleave_compute_alone;
+    return (records_apart ? timeline_time(i) : 0) + (repeats_compute ? span_time(i) : 0) +
+           (settings_.watch_activity ? span_time(i) : 0) +
            (settings_.watches_host ? 2 * estimate(i) : 0) +
            (settings_.graphs ? timed_[i].launches_time() : 0);
   }
@@ -160,8 +154,7 @@ class PlanBenchmark {
   }
 
   void verify(std::size_t i) {
-    if (cases_[i].failure.empty() && ranks_.remaining() <= 2 * baseline_time())
-      return end_for_budget(i);
+    if (ranks_.remaining() <= 2 * baseline_time()) return end_for_budget(i);
     timed_[i].verify(twin_of(i));
     report("verifying", ranks_.remaining());
   }
@@ -181,8 +174,11 @@ class PlanBenchmark {
   void measure_compute_alone() {
     turn_to_compute_alone();
     const Nanoseconds first = ranks_.run_block(alone_, 1).front();
-    const bool is_a_whole_block = settings_.only_waits && first >= kLongStep && ranks_.block() == 1;
-    if (is_a_whole_block) {
+    if (first >= kLongStep && settings_.real_compute && !settings_.graphs) {
+      result_.compute_alone_ns = {first};  // The steps in the rounds replace it.
+      return;
+    }
+    if (first >= kLongStep && !settings_.real_compute) {
       // A pause only lengthens such a step, so the shorter of two is right.
       result_.compute_alone_ns = {std::min(first, ranks_.run_block(alone_, 1).front())};
       return;
@@ -212,9 +208,6 @@ class PlanBenchmark {
 
   void warm_up(std::size_t i) {
     if (!result_.cases[i].verified) return;
-    // Its own events and messages were never used, which only a short iteration would notice.
-    const BenchmarkCaseResult* const twin = twin_of(i);
-    if (twin != nullptr && twin->verified && twin->settled && timed_[i].has_long_steps()) return;
     timed_[i].warm_up(
         {.has_time = [&] { return ranks_.remaining() >= timed_[i].block_time() + reserve(); },
          .after_block = [&] { report("warming up", time_left()); }});
@@ -226,9 +219,10 @@ class PlanBenchmark {
     for (std::size_t i = 0; i < cases_.size(); ++i) {
       if (result_.cases[i].verified) active.push_back(i);
     }
-    while (!active.empty() && !ranks_.interrupted()) {
+    for (int round = 0; !active.empty() && !ranks_.interrupted(); ++round) {
       std::vector<std::size_t> turns = active;
-      if (settings_.real_compute) turns.push_back(kComputeAlone);
+      if (settings_.real_compute && round % settings_.rounds_per_compute_alone == 0)
+        turns.push_back(kComputeAlone);
       shuffle(turns, random_);
       if (baseline_time() > 0 && ranks_.remaining() < reserve())
         std::stable_partition(turns.begin(), turns.end(),
@@ -271,13 +265,6 @@ class PlanBenchmark {
     report("measuring", time_left());
   }
 
-  void record_spans(std::size_t i) {
-    Nanoseconds for_others = 0;
-    for (std::size_t later = i + 1; later < cases_.size(); ++later)
-      for_others += closing_time(later);
-    timed_[i].record_spans(recorded_steps(i), for_others);
-  }
-
   // Runs the passes that say where the time of the measured steps went.
   void explain(std::size_t i) {
     BenchmarkCaseResult& result = result_.cases[i];
@@ -286,16 +273,19 @@ class PlanBenchmark {
       result.enqueue_ns = twin->enqueue_ns;
       result.launches = twin->launches;
       result.breakdown = twin->breakdown;
-      result.has_typical_timeline = twin->has_typical_timeline;
+
       result.spans = twin->spans;
       return;
     }
     if (settings_.watches_host) timed_[i].time_enqueueing(closing_time(i));
     if (settings_.graphs && ranks_.remaining() >= closing_time(i)) timed_[i].compare_launches();
-    if (settings_.interleave_compute_alone && ranks_.remaining() >= 2 * span_time(i))
+    const bool records_apart = !timed_[i].records_timed_steps();
+    if (records_apart && settings_.interleave_compute_alone &&
+        ranks_.remaining() >= span_time(i) + timeline_time(i))
       repeat_compute_alone();
-    if (ranks_.remaining() < span_time(i)) return;
-    record_spans(i);
+    const bool has_time = ranks_.remaining() >= timeline_time(i);
+    if (records_apart && !has_time) return;
+    timed_[i].finish_timeline(has_time ? kTimelineSteps : 0);
     report("recording the timeline", time_left());
   }
 
@@ -310,7 +300,7 @@ class PlanBenchmark {
   const BenchmarkSettings& settings_;
   const BenchmarkObserver& observer_;
   const Nanoseconds spare_ns_;
-  const std::ptrdiff_t distinct_plans_;
+
   SplitMix64 random_;
   BenchmarkResult result_;
   std::deque<TimedCase> timed_;  // by case; each writes to its part of `result_`

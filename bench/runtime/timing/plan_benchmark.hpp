@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Benchmarks several bucketing plans of one workload against each other. Each plan is verified and
 // warmed up. Their timed blocks are then interleaved in a recorded random order. Timelines come
-// from a second pass, so that recording them does not affect the reported times. Cases with the
-// same plan share its verification and its timeline, but each has its own samples.
+// from these blocks, or from a second pass where recording them would affect the times. Cases with
+// the same plan share its verification and its timeline, but each has its own samples.
 #pragma once
 
 #include "bench/distributed/control/control_plane.hpp"

@@ -17,24 +17,23 @@ namespace {
 // Each round runs half a block with the graph and half a block without it.
 constexpr int kLaunchRounds = 2;
 
-// Returns the step time to compare the span pass with. That pass runs without graphs, so that
+// More would narrow the interval of the hidden share little, and rank 0 keeps those of all ranks.
+constexpr int kRecordedSamples = 10;
+
+// Returns the step time to compare the recorded steps with. These run without graphs, so that
 // events can be recorded between the kernels.
 Nanoseconds unobserved_step(const BenchmarkCaseResult& result) {
   return result.launches ? result.launches->pieces_ns : median(result.samples_ns);
 }
 
-// The median absolute deviation ignores pauses among the timed steps.
-TypicalStep typical_step(const BenchmarkCaseResult& result, bool only_waits) {
-  constexpr double kThreeSigmas = 3 * 1.4826;
-  const Nanoseconds middle = median(result.samples_ns);
-  std::vector<Nanoseconds> deviations;
-  for (const Nanoseconds step : result.samples_ns) deviations.push_back(std::abs(step - middle));
-  return {.median_ns = unobserved_step(result),
-          .noise_ns = kThreeSigmas * median(deviations),
-          .only_waits = only_waits};
-}
-
 }  // namespace
+
+bool is_cheap_to_record(std::size_t events, Nanoseconds step_ns, bool on_gpu) {
+  constexpr double kShareOfStep = 0.0025;
+  // A CPU's event was measured at 150 ns. The time of a GPU's event is an assumption.
+  const Nanoseconds event_ns = on_gpu ? 3000 : 200;
+  return static_cast<double>(events) * event_ns < kShareOfStep * step_ns;
+}
 
 TimedCase::TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& asked,
                      const BenchmarkSettings& settings, BenchmarkCaseResult& result)
@@ -46,6 +45,7 @@ TimedCase::TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& ask
   result_.same_plan_as = asked.same_plan_as;
   if (replayer_ != nullptr) plan_ = replayer_->prepare(asked.plan);
   plan_.stream = asked.stream;
+  recorded_.rank = ranks.control().rank();
 }
 
 bool TimedCase::has_long_steps() const { return result_.estimate_ns >= kLongStep; }
@@ -68,12 +68,9 @@ void TimedCase::verify(const BenchmarkCaseResult* twin) {
   // A wrong plan is verified again, since the error names the strategy. Each case has its own
   // graph.
   const bool shares_verification = twin != nullptr && twin->verified && !settings_.graphs;
-  Lockstep::Verified verified{.failure = asked_.failure};
-  if (asked_.failure.empty() && shares_verification) {
-    verified.time_ns = twin->estimate_ns;
-  } else if (asked_.failure.empty()) {
-    verified = ranks_.verify(plan_);
-  }
+  Lockstep::Verified verified =
+      shares_verification ? Lockstep::Verified{.time_ns = twin->estimate_ns, .failure = ""}
+                          : ranks_.verify(plan_);
   if (settings_.graphs && verified.failure.empty()) {
     if (replayer_ != nullptr) replayer_->capture(plan_);
     verified = ranks_.verify(plan_);
@@ -82,7 +79,11 @@ void TimedCase::verify(const BenchmarkCaseResult* twin) {
   result_.failure = verified.failure;
   // The verification times a simulated compressor's real kernels, and a prediction may be wrong.
   const auto [shorter, longer] = std::minmax(verified.time_ns, asked_.predicted_ns);
-  is_steady_ = settings_.only_waits && shorter >= kLongStep;
+  is_steady_ = shorter >= kLongStep;
+  const bool is_cheap = replayer_ != nullptr && is_cheap_to_record(replayer_->span_events(plan_),
+                                                                   shorter, settings_.watches_host);
+  records_timed_steps_ =
+      from_rank0(ranks_.control(), int{is_cheap}) != 0 && !settings_.graphs && !asked_.same_plan_as;
   if (!result_.verified) {
     result_.estimate_ns = 0;  // A wrong plan takes no further part.
   } else if (is_steady_) {
@@ -98,21 +99,14 @@ void TimedCase::warm_up(const WarmupHooks& hooks) {
   result_.settled = is_steady_;
   if (is_steady_) return;
   begin_pass("warming up", "warm-up");
-  // Verifying long steps and timing their compute have warmed the device, like a first block.
-  WarmupRule rule = settings_.warmup;
-  if (has_long_steps()) {
-    --rule.min_blocks;
-    --rule.max_blocks;
-  }
   std::vector<double> medians;
   Warmup verdict = Warmup::kContinue;
   while (verdict == Warmup::kContinue && !ranks_.interrupted() && hooks.has_time()) {
-    const bool halved = medians.empty() && has_long_steps();
-    const auto steps = ranks_.run_block(plan_, halved ? half_block() : block());
+    const auto steps = ranks_.run_block(plan_, block());
     result_.warmup_ns.insert(result_.warmup_ns.end(), steps.begin(), steps.end());
     medians.push_back(median(steps));
     result_.estimate_ns = medians.back();
-    verdict = judge_warmup(rule, medians);
+    verdict = judge_warmup(settings_.warmup, medians);
     hooks.after_block();
   }
   result_.settled = verdict == Warmup::kStable;
@@ -138,7 +132,9 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
   });
   if (replayer_ != nullptr) replayer_->mark_timed_steps(asked_.range);
   const LinkCounts before = link_counts();
-  const auto steps = ranks_.run_block(plan_, std::min(block(), max_steps));
+  const int count = std::min(block(), max_steps);
+  const bool records = records_timed_steps_ && recorded_steps_ < kRecordedSamples;
+  const auto steps = records ? record_block(count) : ranks_.run_block(plan_, count);
   const LinkCounts after = link_counts();
   result_.link.collectives += after.collectives - before.collectives;
   result_.link.overran += after.overran - before.overran;
@@ -146,6 +142,14 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
   result_.rounds.push_back(steps.size());
   result_.overruns_ns.push_back(overrun_between(before, after, steps.size()));
   result_.estimate_ns = median(result_.samples_ns);
+}
+
+void TimedCase::clear_samples() {
+  result_.samples_ns.clear();
+  result_.rounds.clear();
+  result_.overruns_ns.clear();
+  recorded_.iterations.clear();
+  recorded_steps_ = 0;
 }
 
 // A disturbance only adds time. A rank's best attempt counts, and a short time needs no other.
@@ -177,56 +181,34 @@ void TimedCase::compare_launches() {
   result_.launches = LaunchTimes{median(graphs), median(pieces)};
 }
 
-// In blocks of one step, every timed step follows a barrier too.
-int TimedCase::span_steps(int recorded_steps) const {
-  const bool counts_first = is_steady_ && ranks_.block() == 1;
-  return recorded_steps + (counts_first ? 0 : 1);
+std::vector<Nanoseconds> TimedCase::record_block(int steps) {
+  recorded_steps_ += steps;
+  auto lengths = ranks_.record_block(plan_, steps, settings_.watches_host, recorded_);
+  if (std::ssize(recorded_.iterations) > kRecordedSamples)
+    recorded_.iterations.resize(kRecordedSamples);
+  return lengths;
 }
 
-std::string TimedCase::record_stamps(int recorded_steps) {
-  const int steps = span_steps(recorded_steps);
+// Rank 0 alone gets the timelines of all ranks, and the others get its breakdown.
+void TimedCase::finish_timeline(int least_steps) {
   begin_pass("recording the timeline", "timeline");
-  ControlPlane& control = ranks_.control();
-  RankStamps mine{control.rank(), control.sample_clock(), {}, {}};
-  control.barrier();
-  if (replayer_ != nullptr)
-    mine.iterations = replayer_->run_with_spans(plan_, steps, settings_.watches_host);
-  mine.after = control.sample_clock();
-  return replayer_ != nullptr ? encode(mine) : "";
-}
-
-void TimedCase::summarize_timeline(const std::string& stamps, bool counts_first) {
+  while (recorded_steps_ < least_steps)
+    static_cast<void>(record_block(std::min(block(), least_steps - recorded_steps_)));
   const auto on_rank0 = [&](const std::vector<std::string>& all) {
-    std::vector<RankStamps> recording;
+    result_.stamps.clear();
     for (const std::string& bytes : all) {
-      if (!bytes.empty()) recording.emplace_back(decode(bytes)).counts_first = counts_first;
+      if (!bytes.empty()) result_.stamps.push_back(decode(bytes));
     }
-    if (result_.stamps.empty()) {
-      result_.stamps = std::move(recording);
-    } else {
-      append_recording(result_.stamps, recording);
-    }
-    const TypicalStep timed = typical_step(result_, is_steady_);
-    SpanSummary summary = summarize_spans(result_.stamps, timed);
-    summary.breakdown.observer_ns = median(summary.iterations_ns) - timed.median_ns;
+    SpanSummary summary = summarize_spans(result_.stamps);
+    summary.breakdown.observer_ns = median(summary.iterations_ns) - unobserved_step(result_);
     result_.spans = std::move(summary.spans);
-    return encode_summary(summary);
+    result_.breakdown = std::move(summary.breakdown);
+    return encode_breakdown(*result_.breakdown);
   };
-  const SpanSummary shared = decode_summary(ranks_.combine(stamps, on_rank0));
-  result_.breakdown = shared.breakdown;
-  result_.has_typical_timeline = shared.is_typical;
-}
-
-void TimedCase::record_spans(int recorded_steps, Nanoseconds reserve_ns) {
-  constexpr int kAttempts = 3;
-  const int steps = span_steps(recorded_steps);
-  const Nanoseconds attempt_ns = steps * result_.estimate_ns;
-  result_.stamps.clear();
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    summarize_timeline(record_stamps(recorded_steps), steps == recorded_steps);
-    const bool may_repeat = !ranks_.interrupted() && ranks_.remaining() >= attempt_ns + reserve_ns;
-    if (result_.has_typical_timeline || !may_repeat) return;
-  }
+  const std::string shared =
+      ranks_.combine(replayer_ != nullptr ? encode(recorded_) : "", on_rank0);
+  if (ranks_.control().rank() != 0) result_.breakdown = decode_breakdown(shared);
+  plan_.recorders.clear();
 }
 
 // Once a rank cannot record, nobody tries again.

@@ -11,8 +11,13 @@ namespace mergewise {
 
 /// From this length on, a step averages out short disturbances itself.
 inline constexpr Nanoseconds kLongStep = 100e6;
-/// The steps of a pass that records events, of which the first is left out.
+/// The steps of a pass that checks a timeline, of which the first is left out.
 inline constexpr int kSpanIterations = 4;
+/// So many steps give the hidden share an interval.
+inline constexpr int kTimelineSteps = 5;
+
+/// Returns whether so many events cost under 0.25 % of a step, so that timed steps may record them.
+[[nodiscard]] bool is_cheap_to_record(std::size_t events, Nanoseconds step_ns, bool on_gpu);
 
 /// All ranks must make the same calls. The passes throw BackendError if a rank or a collective
 /// fails. All but verify() and count_messages() need a verified case.
@@ -31,23 +36,22 @@ class TimedCase {
     std::function<bool()> has_time = [] { return true; };  ///< for another block
     std::function<void()> after_block = [] {};
   };
-  /// Runs blocks until their medians agree, as `settings.warmup` says. Long steps that only
-  /// wait need none.
+  /// Runs blocks until their medians agree, as `settings.warmup` says. Long steps need none.
   void warm_up(const WarmupHooks& hooks);
   /// Runs a block of at most `max_steps` steps, and adds them to the samples. Profilers get `index`
-  /// through `settings.while_measuring`.
+  /// through `settings.while_measuring`. The first ten steps record their timelines, where that is
+  /// cheap.
   void time_block(int max_steps, std::size_t index = 0);
+  /// Forgets the timed steps and their timelines.
+  void clear_samples();
   /// Times how long the host needs to enqueue a step. It gives up once less than `reserve_ns` of
   /// the budget is left.
   void time_enqueueing(Nanoseconds reserve_ns);
   /// Times steps with the plan's graph and without it.
   void compare_launches();
-  /// Records the breakdown and the timeline from this many steps. It needs samples. If no step is
-  /// typical, it adds as many, up to twice and while `reserve_ns` of the budget remain. It replaces
-  /// an earlier timeline.
-  void record_spans(int recorded_steps, Nanoseconds reserve_ns = 0);
-  /// Returns the steps that this takes. Most cases need one more, which follows a barrier.
-  [[nodiscard]] int span_steps(int recorded_steps) const;
+  /// Makes the breakdown and the timeline. If fewer than `least_steps` timed steps were recorded,
+  /// it records further ones, which are no samples. It needs samples, and one recorded step.
+  void finish_timeline(int least_steps);
   /// Checks the breakdown against what the device itself records. `alone` is the plan of compute
   /// alone, which the first call observes into `alone_observed`.
   void observe_activity(PreparedPlan& alone, std::optional<Observation>& alone_observed);
@@ -55,6 +59,8 @@ class TimedCase {
   void count_messages();
 
   [[nodiscard]] bool has_long_steps() const;
+  [[nodiscard]] bool records_timed_steps() const { return records_timed_steps_; }
+  [[nodiscard]] int recorded_steps() const { return recorded_steps_; }
   [[nodiscard]] Nanoseconds block_time() const { return result_.estimate_ns * block(); }
   /// Estimates the time of compare_launches().
   [[nodiscard]] Nanoseconds launches_time() const;
@@ -64,11 +70,7 @@ class TimedCase {
   [[nodiscard]] int half_block() const { return (block() + 1) / 2; }
   void begin_pass(const char* phase, const char* range, std::function<void()> while_running = {});
   [[nodiscard]] LinkCounts link_counts() const;
-  /// Returns this rank's encoded timestamps, or "" if it takes no part.
-  [[nodiscard]] std::string record_stamps(int recorded_steps);
-  /// Sends them to rank 0, which alone keeps and summarizes the timelines of all ranks. Every rank
-  /// gets the breakdown, and whether the timeline is typical.
-  void summarize_timeline(const std::string& stamps, bool counts_first);
+  [[nodiscard]] std::vector<Nanoseconds> record_block(int steps);
   [[nodiscard]] Nanoseconds overrun_between(const LinkCounts& before, const LinkCounts& after,
                                             std::size_t steps) const;
 
@@ -78,7 +80,10 @@ class TimedCase {
   const BenchmarkSettings& settings_;
   BenchmarkCaseResult& result_;
   PreparedPlan plan_;
-  bool is_steady_ = false;  // Its steps are long and only wait, so the first is like the others.
+  bool is_steady_ = false;  // Its steps are long, so the verified one has warmed it up.
+  bool records_timed_steps_ = false;
+  int recorded_steps_ = 0;
+  RankStamps recorded_;  // on this rank
 };
 
 }  // namespace mergewise

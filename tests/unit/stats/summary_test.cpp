@@ -160,6 +160,15 @@ TEST(Summary, HoldsAllItsParts) {
   EXPECT_DOUBLE_EQ(summary.interval.low, 51.5);
 }
 
+TEST(MedianInterval, IsTheRangeOfFiveAndLeavesOutAPauseAmongTen) {
+  EXPECT_FALSE(median_interval(std::vector<double>{1, 2, 3, 4}));
+  const Interval five = median_interval(std::vector<double>{3, 1, 5, 2, 4}).value();
+  EXPECT_EQ(std::tuple(five.low, five.high, five.confidence), std::tuple(1.0, 5.0, 0.9375));
+  const Interval ten = median_interval(std::vector<double>{3, 1, 5, 2, 4, 6, 7, 8, 9, 99}).value();
+  EXPECT_EQ(std::pair(ten.low, ten.high), std::pair(2.0, 9.0));
+  EXPECT_DOUBLE_EQ(ten.confidence, 1 - 22.0 / 1024);
+}
+
 TEST(RelativeHalfWidth, IsRelativeToTheMiddle) {
   EXPECT_DOUBLE_EQ(relative_half_width({98, 102, 0.95}, 100), 0.02);
   EXPECT_EQ(relative_half_width({0, 0, 0.95}, 0), 0);

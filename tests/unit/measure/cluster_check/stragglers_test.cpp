@@ -11,7 +11,7 @@ constexpr Stamp kMillisecond = 1'000'000;
 // How many milliseconds a rank is late in an iteration.
 using Delay = std::function<Stamp(int rank, int iteration)>;
 
-// Four iterations, in which a group is ready every tenth of a millisecond. Each rank's clock is
+// Three iterations, in which a group is ready every tenth of a millisecond. Each rank's clock is
 // another second ahead.
 std::vector<RankStamps> stamped(const Delay& delay, Stamp length_ms = 100, std::size_t buckets = 4,
                                 Nanoseconds clock_error = 0) {
@@ -19,8 +19,8 @@ std::vector<RankStamps> stamped(const Delay& delay, Stamp length_ms = 100, std::
   for (int rank = 0; rank < 4; ++rank) {
     const Stamp ahead = 1000 * kMillisecond * rank;
     const ClockSample clock{ahead, static_cast<double>(ahead), clock_error};
-    ranks.push_back({rank, clock, clock, {}});
-    for (int iteration = 0; iteration < 4; ++iteration) {
+    ranks.push_back({.rank = rank});
+    for (int iteration = 0; iteration < 3; ++iteration) {
       const Stamp begin = ahead + iteration * length_ms * kMillisecond;
       IterationStamps stamps{begin, begin + length_ms * kMillisecond, {}};
       for (std::size_t bucket = 0; bucket < buckets; ++bucket) {
@@ -31,7 +31,7 @@ std::vector<RankStamps> stamped(const Delay& delay, Stamp length_ms = 100, std::
         stamps.spans.push_back(
             {Lane::kCommunication, Activity::kTransfer, bucket, stamps.end, stamps.end});
       }
-      ranks.back().iterations.push_back(stamps);
+      ranks.back().add_block({stamps}, clock, clock);
     }
   }
   return ranks;

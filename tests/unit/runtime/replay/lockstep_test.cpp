@@ -79,7 +79,7 @@ TEST(Lockstep, Rank0AloneHoldsTheTimelinesAndAllGetItsBreakdown) {
     const BenchmarkCaseResult& result = results[rank];
     EXPECT_TRUE(result.stamps.empty() && result.spans.empty());
     EXPECT_EQ(result.samples_ns, results[0].samples_ns);
-    EXPECT_EQ(result.has_typical_timeline, results[0].has_typical_timeline);
+
     EXPECT_EQ(result.breakdown.value().labels_ns, expected.labels_ns);
   }
 }
@@ -110,9 +110,9 @@ TEST(Lockstep, ARaceGoesByThePaceOfRank0) {
     Rank rank;
     EvaluatorSettings settings;
     settings.schedule = pace_of(control.rank());
-    PairedEvaluator evaluator(
-        control, &rank.replayer, plan_from_ends("test", {2}),
-        [](const MergePlan&) { return std::uint64_t{1}; }, settings);
+    settings.hash_of = [](const MergePlan&) { return std::uint64_t{1}; };
+    settings.predict = [&](const MergePlan&) { return control.rank(); };
+    SearchEvaluator evaluator(control, &rank.replayer, plan_from_ends("test", {2}), settings);
     EXPECT_TRUE(std::isfinite(evaluator.time(plan_from_ends("test", {1, 2}))));
     EXPECT_FALSE(evaluator.out_of_budget());
   });

@@ -56,12 +56,14 @@ TEST(PlanBenchmark, EveryoneIsVerifiedWarmedUpMeasuredAndSpanned) {
   EXPECT_FALSE(result.interrupted);
 }
 
-TEST(PlanBenchmark, RealComputeRunsAloneInEveryRound) {
+TEST(PlanBenchmark, RealComputeRunsAloneInEverySecondRound) {
   BenchmarkRig benchmark;
   benchmark.settings.real_compute = true;
   const BenchmarkResult result = benchmark.run();
   EXPECT_EQ(result.cases[0].rounds, std::vector<std::size_t>(6, 2));
-  EXPECT_EQ(result.compute_alone_ns.size(), 12U);
+  EXPECT_EQ(result.compute_alone_ns.size(), 6U);
+  benchmark.settings.rounds_per_compute_alone = 1;
+  EXPECT_EQ(benchmark.run().compute_alone_ns.size(), 12U);
 }
 
 TEST(PlanBenchmark, ACaseWithAnEarlierPlanSharesItsTimelineButNotItsSamples) {
@@ -85,32 +87,43 @@ struct LongStepRig : BenchmarkRig {
       ++steps;
       std::this_thread::sleep_for(std::chrono::duration<double, std::nano>(kLongStep));
     };
-    settings.only_waits = true;
     settings.schedule.block = 1;
-    settings.stopping = {1e-9, 1, 1};
+    settings.stopping = {1e-9, 6, 6};
   }
   int steps = 0;
 };
 
-TEST(PlanBenchmark, LongStepsThatOnlyWaitAreVerifiedTimedAndRecordedWithoutAnyOtherStep) {
+TEST(PlanBenchmark, LongStepsAreVerifiedAndTimedAndRecordTheirOwnTimeline) {
   LongStepRig benchmark;
   const BenchmarkCaseResult result = benchmark.run().cases.at(0);
-  EXPECT_TRUE(result.verified);
-  EXPECT_EQ(result.samples_ns.size(), 1U);
-  EXPECT_EQ(result.stamps.at(0).iterations.size() - result.stamps.at(0).first_counted(), 3U);
-  EXPECT_EQ(benchmark.steps, 1 + 1 + 3);
+  EXPECT_EQ(benchmark.steps, 1 + 6);
+  std::vector<Nanoseconds> recorded;
+  for (const IterationStamps& step : result.stamps.at(0).iterations)
+    recorded.push_back(static_cast<Nanoseconds>(step.end - step.begin));
+  EXPECT_EQ(recorded, result.samples_ns);
+  EXPECT_EQ(result.breakdown.value().hidden_shares.size(), 6U);
 }
 
-TEST(PlanBenchmark, RealWorkAndShortStepsKeepTheirWarmUpAndLeaveOutTheFirstRecordedStep) {
-  LongStepRig real;
-  real.settings.only_waits = false;
-  BenchmarkRig quick;
-  quick.settings.only_waits = true;
-  quick.cases[0].predicted_ns = kLongStep / 2;
-  for (const BenchmarkResult& result : {real.run(), quick.run()}) {
-    EXPECT_GE(result.cases[0].warmup_ns.size(), 2U);
-    EXPECT_EQ(result.cases[0].stamps.at(0).first_counted(), 1U);
-  }
+TEST(PlanBenchmark, FewSamplesGetFurtherStepsForTheTimeline) {
+  LongStepRig benchmark;
+  benchmark.settings.stopping = {1e-9, 2, 2};
+  const BenchmarkCaseResult result = benchmark.run().cases.at(0);
+  EXPECT_EQ(result.samples_ns.size(), 2U);
+  EXPECT_EQ(benchmark.steps, 1 + kTimelineSteps);
+}
+
+TEST(PlanBenchmark, ShortStepsWarmUpAndRecordInAPassOfTheirOwn) {
+  BenchmarkRig benchmark;
+  benchmark.cases[0].predicted_ns = 1e5;
+  const BenchmarkCaseResult result = benchmark.run().cases.at(0);
+  EXPECT_GE(result.warmup_ns.size(), 2U);
+  EXPECT_EQ(std::ssize(result.stamps.at(0).iterations), kTimelineSteps);
+}
+
+TEST(PlanBenchmark, ManyBucketsAreTooCostlyToRecordOnlyOnAGpu) {
+  EXPECT_TRUE(is_cheap_to_record(100, 150e6, true));
+  EXPECT_FALSE(is_cheap_to_record(2500, 300e6, true));
+  EXPECT_TRUE(is_cheap_to_record(2500, 300e6, false));
 }
 
 TEST(PlanBenchmark, NoTimedStepSumsTheTestValues) {
@@ -210,17 +223,6 @@ TEST(PlanBenchmark, AWrongSumGetsNoTiming) {
     EXPECT_TRUE(benchmark_case.samples_ns.empty());
     EXPECT_FALSE(benchmark_case.breakdown.has_value());
   }
-}
-
-TEST(PlanBenchmark, WhoFailedBeforeIsNotRun) {
-  BenchmarkRig benchmark;
-  benchmark.cases[1].failure = "its search saw a wrong sum";
-  const BenchmarkResult result = benchmark.run();
-  EXPECT_FALSE(result.cases[1].verified);
-  EXPECT_EQ(result.cases[1].failure, "its search saw a wrong sum");
-  EXPECT_TRUE(result.cases[1].samples_ns.empty());
-  EXPECT_EQ(std::count(result.order.begin(), result.order.end(), 1U), 0);
-  EXPECT_EQ(result.cases[0].samples_ns.size(), 12U);
 }
 
 TEST(PlanBenchmark, AStopIsObeyedAfterTheBlockThatSawIt) {

@@ -34,11 +34,10 @@ IterationStamps iteration(Stamp begin) {
 }
 
 RankStamps rank(int index, Stamp begin, double clock_ahead = 0) {
-  const auto shift = static_cast<Stamp>(clock_ahead);
-  return {index,
-          {begin + shift, clock_ahead, 3},
-          {begin + 1000 + shift, clock_ahead, 5},
-          {iteration(begin + shift)}};
+  const Stamp own = begin + static_cast<Stamp>(clock_ahead);
+  RankStamps stamps{.rank = index};
+  stamps.add_block({iteration(own)}, {own, clock_ahead, 3}, {own + 1000, clock_ahead, 5});
+  return stamps;
 }
 
 TEST(Spans, LabelsSumToTheIteration) {
@@ -53,9 +52,9 @@ TEST(Spans, LabelsSumToTheIteration) {
 TEST(Spans, TheCollectivesOwnTimeHasNoWaitAndNeedsNoCommonClock) {
   RankStamps early = rank(0, 1000);
   early.iterations[0].spans[3].begin -= 50;
-  RankStamps late = rank(1, 1000, 7e6);
+  RankStamps late = rank(1, 7'000'000);
   late.iterations[0].spans[4].end += 9;
-  late.before.offset_ns = late.after.offset_ns = 0;
+
   EXPECT_DOUBLE_EQ(collectives_time({early, late}), 140);
 }
 
@@ -139,25 +138,20 @@ TEST(Spans, AClockAheadIsNotALateArrival) {
   EXPECT_DOUBLE_EQ(summary.breakdown.clock_error_ns, 5);
 }
 
-TEST(Spans, DriftIsALineBetweenTheTwoSamples) {
-  RankStamps drifting = rank(1, 1000);
-  drifting.before = {1000, 0, 1};
-  drifting.after = {2000, 100, 1};  // 100 ahead after 1000: at 1000 it is not ahead at all
-  EXPECT_DOUBLE_EQ(label(summarize_spans({rank(0, 1000), drifting}).breakdown, "wait"), 0);
-}
-
-TEST(Spans, TheFirstIterationOfABlockIsLeftOut) {
-  RankStamps stamps = rank(0, 1000);
-  stamps.iterations[0].end += 5000;  // it began with a barrier
-  stamps.iterations.push_back(iteration(9000));
-  EXPECT_DOUBLE_EQ(summarize_spans({stamps}).breakdown.iteration_ns, 310);
+TEST(Spans, EachBlockHasItsOwnClockWhichDriftsAlongALine) {
+  RankStamps drifting;
+  drifting.add_block({iteration(1000), iteration(1500)}, {1000, 0, 1}, {2000, 100, 1});
+  drifting.add_block({iteration(9000)}, {9000, -70, 1}, {9500, -70, 1});
+  EXPECT_EQ(drifting.iterations[0].begin, 1000);
+  EXPECT_EQ(drifting.iterations[1].begin, 1450);
+  EXPECT_EQ(drifting.iterations[2].spans[0].end, 9170);
 }
 
 // The times are those of iteration() in milliseconds. Each pause lengthens the last collective.
 RankStamps paused_by(const std::vector<Stamp>& pauses_ms) {
   constexpr Stamp kMillisecond = 1'000'000;
   RankStamps stamps;
-  stamps.counts_first = true;
+
   for (const Stamp pause : pauses_ms) {
     IterationStamps& one = stamps.iterations.emplace_back(iteration(0));
     one.end = (one.end + pause) * kMillisecond;
@@ -170,12 +164,14 @@ RankStamps paused_by(const std::vector<Stamp>& pauses_ms) {
   return stamps;
 }
 
-TEST(Spans, AnIterationWithAPauseIsLeftOut) {
-  const SpanSummary summary = summarize_spans({paused_by({0, 150, 2})}, TypicalStep{310e6, 0});
-  EXPECT_TRUE(summary.is_typical);
-  EXPECT_EQ(summary.iterations_ns, (std::vector<Nanoseconds>{310e6, 312e6}));
-  EXPECT_DOUBLE_EQ(summary.breakdown.busy_ns, 141e6);
+TEST(Spans, APauseMovesNoFigure) {
+  const SpanSummary summary = summarize_spans({paused_by({0, 150, 0, 0, 90})});
+  EXPECT_EQ(summary.iterations_ns.size(), 5U);
+  EXPECT_DOUBLE_EQ(summary.breakdown.iteration_ns, 310e6);
+  EXPECT_DOUBLE_EQ(summary.breakdown.busy_ns, 140e6);
   EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 40e6);
+  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_shares.at(1), 40.0 / 290);
+  EXPECT_DOUBLE_EQ(summary.spans.back().end, 300e6);
 }
 
 // The steps take 310 ms each, and their compute hides the first collective for so long.
@@ -188,51 +184,22 @@ RankStamps hiding(const std::vector<Stamp>& hidden_ms) {
   return stamps;
 }
 
-TEST(Spans, APauseThatComputeHidesIsLeftOutToo) {
-  const SpanSummary summary = summarize_spans({hiding({10, 35, 10})}, TypicalStep{310e6, 0});
-  EXPECT_TRUE(summary.is_typical);
-  EXPECT_EQ(summary.iterations_ns.size(), 2U);
+TEST(Spans, NeitherDoesAPauseThatComputeHides) {
+  const SpanSummary summary = summarize_spans({hiding({35, 10, 10})});
   EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 10e6);
+  EXPECT_DOUBLE_EQ(summary.spans.at(3).end - summary.spans.at(3).begin, 10e6);
 }
 
-TEST(Spans, AnIterationThatCaughtUpAfterAPauseIsLeftOut) {
-  const SpanSummary summary = summarize_spans({hiding({35, 10, 35})}, TypicalStep{310e6, 0});
-  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 35e6);
-}
-
-TEST(Spans, NoIterationIsTypicalUnlessAnotherHidesAsMuch) {
-  const TypicalStep timed{310e6, 0};
-  EXPECT_FALSE(summarize_spans({hiding({35})}, timed).is_typical);
-  EXPECT_FALSE(summarize_spans({hiding({35, 10})}, timed).is_typical);
-  EXPECT_TRUE(summarize_spans({paused_by({0, 150})}, timed).is_typical);
-}
-
-TEST(Spans, NoiseExcusesADifferenceInHiddenTimeOnlyIfTheLayersCompute) {
-  TypicalStep timed{.median_ns = 310e6, .noise_ns = 40e6};
-  EXPECT_TRUE(summarize_spans({hiding({35, 10})}, timed).is_typical);
-  timed.only_waits = true;
-  EXPECT_FALSE(summarize_spans({hiding({35, 10})}, timed).is_typical);
-}
-
-TEST(Spans, ALaterRecordingAddsItsCountedIterations) {
-  std::vector<RankStamps> all{hiding({35, 10})};
-  RankStamps later = hiding({35, 10});
-  later.counts_first = false;
-  append_recording(all, {later});
-  EXPECT_EQ(all[0].iterations.size(), 3U);
-  const SpanSummary summary = summarize_spans(all, TypicalStep{310e6, 0});
-  EXPECT_TRUE(summary.is_typical);
-  EXPECT_DOUBLE_EQ(summary.breakdown.hidden_ns, 10e6);
-}
-
-TEST(Spans, WithoutATypicalIterationTheClosestOneCounts) {
-  const SpanSummary summary = summarize_spans({paused_by({150, 30})}, TypicalStep{310e6, 0});
-  EXPECT_FALSE(summary.is_typical);
-  EXPECT_EQ(summary.iterations_ns, std::vector<Nanoseconds>{340e6});
-}
-
-TEST(Spans, AnIterationWithinTheNoiseOfTheTimedStepsIsTypical) {
-  EXPECT_TRUE(summarize_spans({paused_by({30, 30})}, TypicalStep{310e6, 40e6}).is_typical);
+TEST(Spans, TheMediansAddUpAndGiveTheMedianShare) {
+  RankStamps stamps = hiding({5, 30, 20, 10});
+  stamps.iterations[1].spans.back().end += 7'000'000;
+  stamps.iterations[2].spans[0].begin += 3'000'000;
+  const Breakdown parts = summarize_spans({stamps}).breakdown;
+  EXPECT_DOUBLE_EQ(parts.hidden_ns / parts.busy_ns, (10.0 / 50 + 20.0 / 60) / 2);
+  EXPECT_DOUBLE_EQ(label(parts, "transfer") + label(parts, "wait"), parts.exposed_ns);
+  double sum = 0;
+  for (const auto& [name, time] : parts.labels_ns) sum += time;
+  EXPECT_DOUBLE_EQ(sum, parts.iteration_ns);
 }
 
 TEST(Spans, PackingAndUnpackingAreOneLabel) {
@@ -250,8 +217,7 @@ TEST(Spans, SurviveTheirEncoding) {
   const RankStamps original = rank(3, 123456789012345, 4711);
   const RankStamps copy = decode(encode(original));
   EXPECT_EQ(copy.rank, 3);
-  EXPECT_EQ(copy.before.at, original.before.at);
-  EXPECT_EQ(copy.after.offset_ns, original.after.offset_ns);
+  EXPECT_EQ(copy.clock_error_ns, 5);
   ASSERT_EQ(copy.iterations.size(), 1U);
   EXPECT_EQ(copy.iterations[0].end, original.iterations[0].end);
   ASSERT_EQ(copy.iterations[0].spans.size(), 5U);
@@ -266,25 +232,19 @@ TEST(Spans, SurviveTheirEncoding) {
   }
 }
 
-TEST(Spans, ASummaryReachesTheOtherRanksExactly) {
-  SpanSummary sent;
-  sent.breakdown = {.labels_ns = {{"compute", 0.1}, {"wait", 0}},
-                    .iteration_ns = 1.0 / 3,
-                    .busy_ns = 2,
-                    .exposed_ns = 3,
-                    .hidden_ns = 4,
-                    .observer_ns = -5,
-                    .clock_error_ns = 6};
-  for (const bool is_typical : {false, true}) {
-    sent.is_typical = is_typical;
-    const SpanSummary got = decode_summary(encode_summary(sent));
-    const Breakdown& parts = got.breakdown;
-    EXPECT_EQ(got.is_typical, is_typical);
-    EXPECT_EQ(parts.labels_ns, sent.breakdown.labels_ns);
-    EXPECT_EQ((std::vector{parts.iteration_ns, parts.busy_ns, parts.exposed_ns, parts.hidden_ns,
-                           parts.observer_ns, parts.clock_error_ns}),
-              (std::vector<double>{1.0 / 3, 2, 3, 4, -5, 6}));
-  }
+TEST(Spans, ABreakdownReachesTheOtherRanksExactly) {
+  const Breakdown sent{.labels_ns = {{"compute", 0.1}, {"wait", 0}},
+                       .iteration_ns = 1.0 / 3,
+                       .busy_ns = 2,
+                       .exposed_ns = 3,
+                       .hidden_ns = 4,
+                       .observer_ns = -5,
+                       .clock_error_ns = 6};
+  const Breakdown parts = decode_breakdown(encode_breakdown(sent));
+  EXPECT_EQ(parts.labels_ns, sent.labels_ns);
+  EXPECT_EQ((std::vector{parts.iteration_ns, parts.busy_ns, parts.exposed_ns, parts.hidden_ns,
+                         parts.observer_ns, parts.clock_error_ns}),
+            (std::vector<double>{1.0 / 3, 2, 3, 4, -5, 6}));
 }
 
 }  // namespace

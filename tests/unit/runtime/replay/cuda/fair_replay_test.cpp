@@ -125,7 +125,7 @@ TEST_F(FairReplay, ASlowHostIsTimedAndHidesNothing) {
   EXPECT_GE(rank.replayer->time_enqueueing(rank.plan), 10e6);
   // The mocks run each call at once, so nothing overlaps.
   const auto hidden = [&](bool watches_host) {
-    return summarize_spans({{0, {}, {}, rank.replayer->run_with_spans(rank.plan, 2, watches_host)}})
+    return summarize_spans({{0, 0, rank.replayer->run_with_spans(rank.plan, 2, watches_host)}})
         .breakdown.hidden_ns;
   };
   EXPECT_GT(hidden(false), 0);
