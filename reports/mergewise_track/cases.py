@@ -31,10 +31,14 @@ PARTS = {
     "accelerator": ", {}",
     "cluster": ", {}",
     "gbps": " at {} Gbit/s",
+    "network_latency_us": ", latency {} us",
+    "network_kind": " ({})",
     "sweep": ", {}",
     "file": " ({})",
     "ranks": ", {} ranks",
 }
+# The machine of a case on a named network has these keys: the processes that ran, and a digest of the network's costs.
+RUNNING_RANKS, NETWORK_COSTS = "running_ranks", "network_costs"
 # This dtype is omitted from a case's fields, so that the case pairs with files that have no dtype.
 USUAL_DTYPE = "fp32"
 GPU_NUMBERS = "GPU numbers"  # The key of the software that lists the devices of an NVBench file, in its order.

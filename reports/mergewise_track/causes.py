@@ -12,17 +12,20 @@ from mergewise_report.lists import listed
 
 from mergewise_track import inference
 from mergewise_track.cases import RUN, option_key, printable, value_text
-from mergewise_track.details import Details, buckets_by_plan, by_key
+from mergewise_track.details import Details, buckets_by_plan, by_key, hidden_shares
 from mergewise_track.differences import Difference
 from mergewise_track.software_changes import SoftwareChanges
 
 PLAN, LAYERS, COSTS, SOFTWARE = "plan", "layer times", "calibrated costs", "software and hosts"
-GRADIENTS, MODEL = "gradient size", "model"
+GRADIENTS, MODEL, HIDDEN = "gradient size", "model", "hidden share"
 _MODELS_FACT = option_key(RUN, "models")
 _PINNED = "pinned costs (which were not measured)"
 _NEGLIGIBLE = 0.001  # This fraction of a loss is not worth a figure.
 _MIN_CHANGE = math.log(1.03)
-_ALPHA = 0.01  # The probability that noise alone is named as a change of the layer times, or of the costs.
+_MIN_SHARE_CHANGE = 0.03
+# With many buckets, the timed steps can hide 15 points less than the separate steps that earlier methods recorded.
+_MIN_SHARE_CHANGE_ACROSS_METHODS = 0.3
+_ALPHA = 0.01  # The probability that noise alone is named as a change of the layer times, the costs, or the share.
 
 
 @dataclass
@@ -126,6 +129,24 @@ def _amount_changes(old: dict[str, list[float]], new: dict[str, list[float]]) ->
     return found if keys else None
 
 
+def _add_hidden_share(cause: Cause, old: Sequence[Details], new: Sequence[Details]) -> None:
+    """Says nothing if no run has a share, or if too few runs or another method leave a change open."""
+    before, after = hidden_shares(old), hidden_shares(new)
+    if not before or not after:
+        cause.not_recorded += [HIDDEN] * bool(before or after)
+        return
+    if max(len(before), len(after)) < inference.MIN_RUNS:
+        return
+    before, after = inference.without_outliers(before, after)
+    was, now = median(before), median(after)
+    has_one_method = len({run.timeline for run in (*old, *new) if run.hidden is not None}) == 1
+    least = _MIN_SHARE_CHANGE if has_one_method else _MIN_SHARE_CHANGE_ACROSS_METHODS
+    if abs(now - was) >= least and inference.differ(before, after, _ALPHA):
+        cause.add(HIDDEN, [f"{100 * was:.0f} % -> {100 * now:.0f} % of the communication"])
+    elif has_one_method:
+        cause.add(HIDDEN, [])
+
+
 def _add_software(cause: Cause, software: SoftwareChanges, is_result: bool) -> None:
     """Only a result of `mergewise run` records enough to clear the software as a whole."""
     models = [change for change in software.changed if isinstance(change, Difference) and change.key == _MODELS_FACT]
@@ -153,6 +174,7 @@ def cause_of(old: Sequence[Details], new: Sequence[Details], loss_ns: float, sof
     cause.add(LAYERS, _amount_changes(by_key(run.layers for run in old), by_key(run.layers for run in new)))
     costs = _amount_changes(by_key(run.costs for run in old), by_key(run.costs for run in new))
     cause.add(_PINNED if costs is not None and any(run.pinned for run in (*old, *new)) else COSTS, costs)
+    _add_hidden_share(cause, old, new)
     if software and software != SoftwareChanges():
         _add_software(cause, software, is_result=PLAN not in cause.not_recorded)
     else:

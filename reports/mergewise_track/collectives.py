@@ -15,7 +15,7 @@ from mergewise_track.verdicts import ORDER, Row
 Figure = Callable[[Details], dict[str, float]]
 
 PREFIX = "collectives of "
-# A run times them in three or four iterations only, and they follow the placement of the ranks more than a step does.
+# A run times them in a few iterations only, and they follow the placement of the ranks more than a step does.
 MIN_THRESHOLD = 0.2
 # They are tested apart from the steps, whose verdicts thus do not depend on them, at this share of the steps' level.
 ALPHA_SHARE = 0.1
@@ -32,6 +32,21 @@ def as_timed(run: Details) -> dict[str, float]:
 def without_waits(run: Details) -> dict[str, float]:
     """The waits of a slowed link would dilute a change of the network. Earlier builds did not record them."""
     return run.unslowed if run.waits else run.collectives
+
+
+def of_method(figure: Figure, earliest: int, latest: int) -> Figure:
+    """Returns the figure only for the runs whose `timeline` lies within these two."""
+    return lambda run: figure(run) if earliest <= run.timeline <= latest else {}
+
+
+def is_valid(own: Row, old: Sequence[Details], new: Sequence[Details]) -> bool:
+    """Whether a verdict holds, although the sides may have timed their collectives by different methods.
+
+    A collective counts with its shortest time. A later method records more steps, which can only shorten that, so a
+    loss in spite of it is real.
+    """
+    before, after = ({run.timeline for run in side} for side in (old, new))
+    return len(before | after) == 1 or (own.fails and max(before) <= min(after))
 
 
 def durations(runs: Sequence[Details], plan: str, figure: Figure) -> list[float]:

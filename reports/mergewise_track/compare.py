@@ -15,12 +15,15 @@ from mergewise_track import (
     details,
     fitted_jobs,
     inference,
+    machine_bound,
     release_changes,
     shared_runs,
     stalls,
     step_parts,
 )
 from mergewise_track.cases import (
+    NETWORK_COSTS,
+    RUNNING_RANKS,
     Measurement,
     MessageSize,
     Run,
@@ -41,6 +44,8 @@ GAIN_ADVICE = "check that it still does the same work"
 FROM_ZERO_ADVICE = f"it was {TOO_SHORT} before"
 _MIN_ASSUMED_NOISE = 0.01
 _FAR_FROM_ZERO_NS = 1e3  # No benchmark with a clock of its own reports this time as 0.
+# These keys of a machine follow from how a run was started.
+_SETTINGS = ("precision", "priority", "cudnn_convolutions", "compressors", RUNNING_RANKS, NETWORK_COSTS)
 _Case = tuple[Row, tuple[list[Measurement], list[Measurement]]]
 
 
@@ -96,7 +101,7 @@ def _pairs(
 def _machines_differ(old: list[Measurement], new: list[Measurement]) -> str:
     sides = [[run.machine | {"unit": run.unit} for run in side if run.value] for side in (old, new)]
     if differing := changes(merge_fields(sides[0]), merge_fields(sides[1])):
-        work = all(change.key in ("precision", "priority", "cudnn_convolutions", "compressors") for change in differing)
+        work = all(change.key in _SETTINGS for change in differing)
         same = "in the same way" if work else "on one machine"
         return "; ".join(map(str, differing)) + f"; measure both {same}, or pair them with --match"
     mixed = changes(merge_fields(sides[0][:1]), merge_fields(sides[0]))
@@ -205,6 +210,8 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
             due=change.due,
             refitted=change.refitted,
         )
+    if any(run.machine_bound for run in _details(old + new)):
+        return replace(row, verdict="not comparable", advice=machine_bound.ADVICE, low_power=True)
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0 and not _assumed_noise(row, old + new):
         return replace(
@@ -220,6 +227,7 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
 
 def _case(name: str, old: list[Measurement], new: list[Measurement], shared: set[Run]) -> _Case:
     """Leaves out the new side's runs that are `shared` with the base side, because they would dilute a change."""
+    old, new = (machine_bound.left_out(side, inference.MIN_RUNS) for side in (old, new))
     fresh = [run for run in new if not (old and run.value and run.launch in shared)]
     if len(fresh) == len(new):
         return _row(name, old, new), (old, new)
@@ -346,6 +354,11 @@ def _with_other_figures(
     sent = judged(
         compared + refitted, _collectives_of, collectives.threshold_for(threshold), alpha * collectives.ALPHA_SHARE
     )
+    sent = {
+        step.name: own
+        for step, (old, new) in compared + refitted
+        if (own := sent.get(step.name)) and collectives.is_valid(own, _details(old), _details(new))
+    }
     steps = [
         fitted_jobs.judged(
             step,

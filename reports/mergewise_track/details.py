@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from mergewise_track import problems
 
 Amount = Annotated[float, Meta(ge=0, le=1e30)]
+Share = Annotated[float, Meta(ge=0, le=1)]
 # Whether `min_latency` made a job with a ratio wait, and whether the link's rate was slowed too. It is "" for a job
 # without a ratio, and for the methods in which `min_latency` applied only to a link that needed slowing.
 MinLatency = Literal["", "unused", "with_rate", "alone"]
@@ -62,6 +63,9 @@ class Details(Struct, frozen=True, omit_defaults=True):
     label: str = ""  # What `run` calls the case's strategy, if that is more than its id.
     min_latency: MinLatency = ""
     fitted_step: bool = False  # It is a row of mergewise_steps whose job was fitted anew, and has only its step.
+    timeline: int = 1  # The latest method that changed how `hidden` and `collectives` are estimated.
+    hidden: Share | None = None  # This share of the communication overlapped with compute.
+    machine_bound: bool = False  # The machine could not keep up with its named network, so the step is too long.
 
     @property
     def passes_ns(self) -> float:
@@ -79,6 +83,16 @@ def amounts(values: dict[str, float | None]) -> dict[str, float]:
 def quotient(value: float | None, by: float | None) -> float:
     """Returns an amount for the details, which is 0 if either number is unknown."""
     return amounts({"": value / by}).get("", 0) if value and by else 0
+
+
+def share(value: float | None) -> float | None:
+    """Returns a share for the details, or None if the value is none."""
+    rounded = None if value is None else round(value, 4)
+    return rounded if rounded is not None and 0 <= rounded <= 1 else None
+
+
+def hidden_shares(runs: Iterable[Details]) -> list[float]:
+    return [run.hidden for run in runs if run.hidden is not None]
 
 
 def margin_between(low: float | None, high: float | None) -> float | None:
@@ -115,6 +129,7 @@ def pooled(runs: Sequence[Details]) -> Details:
     if len(runs) == 1:
         return runs[0]
     computes = [run.compute_ns for run in runs if run.compute_ns is not None]
+    shares = hidden_shares(runs)
     return Details(
         dict(sum((Counter(run.plans) for run in runs), Counter())),
         _medians(run.layers for run in runs),
@@ -147,4 +162,7 @@ def pooled(runs: Sequence[Details]) -> Details:
         label=runs[-1].label,
         fitted_step=any(run.fitted_step for run in runs),
         min_latency=max(run.min_latency for run in runs),
+        timeline=max(run.timeline for run in runs),
+        hidden=median(shares) if shares else None,
+        machine_bound=any(run.machine_bound for run in runs),
     )

@@ -4,7 +4,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from mergewise_track.cases import Fields, Measurement, printable
+from mergewise_track.cases import NETWORK_COSTS, RUNNING_RANKS, Fields, Measurement, printable
 
 
 @dataclass(frozen=True)
@@ -18,9 +18,15 @@ class Side:
 
 
 def machine_text(machine: Fields) -> str:
-    """Describes a machine without its number of ranks, which is part of a case's name."""
-    words = {"network": "network: {}", "groups": "groups: {}", "priority": "priority: {}"}
-    return printable(", ".join(words.get(key, "{}").format(value) for key, value in machine.items() if key != "ranks"))
+    """Describes a machine without its number of ranks or the costs of a named network, which differ by case."""
+    words = {
+        "network": "network: {}",
+        "groups": "groups: {}",
+        "priority": "priority: {}",
+        RUNNING_RANKS: "running ranks: {}",
+    }
+    shared = {key: value for key, value in machine.items() if key not in ("ranks", NETWORK_COSTS)}
+    return printable(", ".join(words.get(key, "{}").format(value) for key, value in shared.items()))
 
 
 def side_of(measurements: Sequence[Measurement]) -> Side:

@@ -165,6 +165,11 @@ def _overlap() -> Part:
     return Part(test, lambda run, _: run.overlap_cost, Confounder.FASTER_LINK)
 
 
+def _of_predictor(part: Part, predictor: int) -> Part:
+    """Restricts a part to the runs that predicted their steps by this method."""
+    return replace(part, value=lambda run, step: part.value(run, step) if run.predictor == predictor else 0)
+
+
 def stalls_part(latest: Sequence[Details], is_chance: bool, shared_loss: Row | None) -> Part:
     """`latest` has the new side's runs, or the last few entries of a history."""
     test = Test(stalls.NAME, stalls.MIN_THRESHOLD, is_beside_step=True, unit="")
@@ -183,8 +188,7 @@ def parts_of(old: Sequence[Details], new: Sequence[Details], refitted: bool, of_
     yield from _compressor(old, new[-1], refitted)
     yield of_stalls
     if refitted:
-        yield _overlap()
-        yield from _prediction(old, new)
+        yield from (_of_predictor(part, new[-1].predictor) for part in (_overlap(), *_prediction(old, new)))
 
 
 def judged(step: Row, parts: Sequence[Row], threshold: float) -> Row:

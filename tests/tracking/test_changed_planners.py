@@ -13,10 +13,15 @@ OLD = Path(__file__).resolve().parents[1] / "golden/old_results/b025aeb5/table.j
 
 @pytest.fixture
 def results():
-    """Returns the stored result of b025aeb5, and this build's result of the same config as if on that machine."""
+    """Returns the stored result of b025aeb5, and this build's result of the same config as if on that machine.
+
+    Both lose their emulated link, because a later release changed every step on one.
+    """
     subprocess.run(["mergewise", "run", OLD.with_suffix(".yaml"), "-o", "now"], check=True, timeout=120)
     old, new = (json.loads(file.read_text()) for file in (OLD, Path("now/result.json")))
     new["environment"] = old["environment"] | {"mergewise": new["environment"]["mergewise"]}
+    for case in old["cases"] + new["cases"]:
+        case["link"] = None
     return old, new
 
 

@@ -205,3 +205,105 @@ def test_min_latency_changed_only_the_links_that_needed_no_slowing(mergewise, me
         done = mergewise(command)
         assert done.verdicts["wfbp on net, comm_ratio 1, 4 ranks"] == verdict
         assert done.code == (1 if verdict == "slower" else 3)
+
+
+def across(mergewise, old, new, count=4):
+    """Returns the outputs of `compare` and `history check`."""
+    side("a", old, 9, 0.001)
+    side("b", new, count, 0.001)
+    for file in sorted(Path().glob("[ab]/*")):
+        assert mergewise("history add", file, "--label", file.parent.name + file.name).code == 0
+    mergewise("history baseline a8")
+    return [mergewise("compare a b --json"), mergewise("history check --json")]
+
+
+def of_method(method, step, environment=None, mode="timed", strategy="ddp", **keys):
+    document = json.loads(result({strategy: step}, environment, **keys))
+    return json.dumps(document | {"method": method, "config": {"compute": {"mode": mode}}})
+
+
+LINK = {"link": {"a_us": 50, "gbps": 1}}
+
+
+@pytest.mark.parametrize(
+    ("method", "job", "verdict"),
+    [
+        (13, {"environment": GPU, "mode": "gemm"}, "not comparable"),
+        (13, {"environment": GPU}, "slower"),
+        (13, {"mode": "gemm"}, "slower"),
+        (13, LINK, "slower"),
+        (14, LINK, "not comparable"),
+        (14, LINK | {"environment": GPU}, "not comparable"),
+        (14, {"environment": GPU, "mode": "gemm"}, "slower"),
+    ],
+    ids=str,
+)
+def test_tiles_changed_real_layers_on_gpus_and_own_clocks_emulated_links(mergewise, method, job, verdict):
+    for done in across(
+        mergewise,
+        lambda noise: of_method(method - 1, noise, **job),
+        lambda noise: of_method(method, 1.3 * noise, **job),
+    ):
+        assert done.verdicts == {name("ddp"): verdict}
+
+
+@pytest.mark.parametrize(("link", "verdict"), [(LINK, "not comparable"), ({}, "slower")])
+def test_own_clocks_changed_only_the_calibrations_of_emulated_links(mergewise, link, verdict):
+    def record(time, method):
+        curve = {"collective": "all_reduce", "variant": "isolated", "points": [{"bytes": 1024, "ns": 1e5 * time}]}
+        document = {"schema": "mergewise/calibration/1", "ranks": 2, "environment": {}, "calibrations": [curve]}
+        return json.dumps(document | link | {"method": method})
+
+    for done in across(mergewise, lambda noise: record(noise, 13), lambda noise: record(1.3 * noise, 14)):
+        assert list(done.verdicts.values()) == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("probes", "groups", "verdict"),
+    [([{"ends": [2]}], [1, 2], "not comparable"), ([{"ends": [2]}], [2], "slower"), ([], [1, 2], "slower")],
+)
+def test_a_shorter_search_excuses_only_another_plan_of_a_timed_search(mergewise, probes, groups, verdict):
+    def record(method, step, groups):
+        return of_method(method, step, strategy="tuned", probes=probes, plan={"groups": groups})
+
+    for done in across(mergewise, lambda noise: record(12, noise, [2]), lambda noise: record(13, 1.3 * noise, groups)):
+        assert done.verdicts == {name("tuned"): verdict}
+
+
+@pytest.mark.parametrize(
+    ("methods", "factor", "count", "verdicts"),
+    [
+        ((12, 13), 0.7, 4, [None, None]),
+        ((12, 13), 0.7, 9, [None, "same"]),
+        ((13, 12), 1.4, 4, [None, None]),
+        ((12, 13), 1.4, 4, ["slower", "slower"]),
+        ((12, 13), 1.4, 9, ["slower", "slower"]),
+        ((13, 14), 0.7, 4, ["faster", "faster"]),
+    ],
+    ids=str,
+)
+def test_more_recorded_steps_are_no_faster_network_and_hide_no_slower_one(mergewise, methods, factor, count, verdicts):
+    def record(method, noise, factor):
+        return of_method(method, noise, plan={"groups": [2]}, collectives_ns=1e4 * factor * noise)
+
+    found = across(
+        mergewise, lambda noise: record(methods[0], noise, 1), lambda noise: record(methods[1], noise, factor), count
+    )
+    for done, verdict in zip(found, verdicts, strict=True):
+        step = done.cases[name("ddp")]
+        assert step["verdict"] == "same" and (step["collectives"] or {}).get("verdict") == verdict
+        assert done.code == (verdict == "slower")
+
+
+@pytest.mark.parametrize(("method", "verdict"), [(13, "same"), (14, "slower")])
+def test_a_cost_of_overlap_that_is_measured_in_another_way_is_no_loss(mergewise, method, verdict):
+    def record(noise, method, slowdown_ns):
+        batch = 8 + round(1e4 * abs(noise - 1)) + method
+        job = {"name": "net", "batch": batch, "bytes": 1000, "requested_comm_ratio": 1}
+        keys = {"workload": job, "profile": "net", "predicted_ns": 1e6, "predicted_parts": {"slowdown_ns": slowdown_ns}}
+        document = json.loads(result({"ddp": noise, "wfbp": noise}, **keys))
+        profiles = {"net": {"all_reduce": {"b_ns_per_byte": 500 * noise}}}
+        return json.dumps(document | {"method": method, "config": {"compute": {"mode": "gemm"}}, "profiles": profiles})
+
+    for done in across(mergewise, lambda noise: record(noise, method - 1, 0), lambda noise: record(noise, method, 2e5)):
+        assert done.verdicts["wfbp on net, comm_ratio 1, 4 ranks"] == verdict

@@ -11,13 +11,15 @@ FITTED = NAME.replace("/ranks", "/ratio:1/ranks")
 pytestmark = pytest.mark.usefixtures("empty_directory")
 
 
-def write(path, name=NAME, label="", plan=None, buckets=2, is_stored=False, **context):
+def write(
+    path, name=NAME, label="", plan=None, buckets=2, is_stored=False, hidden=0.8, time=100, costs=None, **context
+):
     """Without a plan, the file is that of an earlier build."""
     number = int(Path(path).stem)
     row = {"name": name, "run_type": "iteration", "iterations": 5, "time_unit": "ms", "buckets": buckets}
-    row |= {"real_time": 100 + number / 10, "cpu_time": 0.01, "label": label}
+    row |= {"real_time": time + number / 10, "cpu_time": 0.01, "label": label, "hidden": hidden}
     context |= {"date": f"2026-03-{number + 1:02}T02:00:00+00:00", "host_name": "node", "mergewise_version": "0.1.0"}
-    case = {"plan": plan, "fitted": "/ratio:" in name and not is_stored}
+    case = {"plan": plan, "fitted": "/ratio:" in name and not is_stored} | ({"link_costs": costs} if costs else {})
     notes = {"mergewise_failed": {}, "mergewise_cases": {name: case}}
     Path(path).parent.mkdir(exist_ok=True)
     Path(path).write_text(json.dumps({"context": context, "benchmarks": [row]} | (notes if plan else {})))
@@ -42,6 +44,7 @@ def test_the_files_of_an_earlier_build_compare_with_new_ones(mergewise):
         ({"label": "machine_bound"}, "measured the machine"),
         ({"mergewise_variables": "NCCL_ALGO=Tree"}, "NCCL_ALGO=Tree"),
         ({"plan": "b", "buckets": 3}, "3 buckets"),
+        ({"time": 130, "hidden": 0.5}, "hidden share: 80 % -> 50 %"),
     ],
 )
 def test_what_explains_a_time_is_named(mergewise, new, said):
@@ -54,6 +57,35 @@ def test_a_row_that_was_fitted_to_a_ratio_is_not_comparable(mergewise, plan):
     side = {"name": FITTED, "plan": plan}
     code, text = compared(mergewise, side, side)
     assert code == 3 and "1 not comparable" in text and "time a stored result.json" in text
+
+
+NAMED = {
+    "name": NAME.replace("/ranks", "/network:ring,1,10/ranks"),
+    "mergewise_link": "modeled, by the network in each name, with 1 rank running",
+    "mergewise_link_costs": "a",
+    "costs": "a",
+    "mergewise_method": "14",
+}
+REAL_GPU = {"mergewise_device": "cuda, H100, NCCL", "mergewise_compute": "real GEMMs in bf16"}
+
+
+@pytest.mark.parametrize(
+    ("base", "new", "verdict"),
+    [
+        ({"mergewise_link": "emulated, 50 us, 1 Gbit/s"}, {"mergewise_method": "14"}, "not comparable"),
+        ({"mergewise_link": "real, within one host"}, {"mergewise_method": "14"}, "slower"),
+        (REAL_GPU, {"mergewise_method": "13"}, "not comparable"),
+        (REAL_GPU | {"mergewise_device": "cpu, EPYC, Gloo"}, {"mergewise_method": "13"}, "slower"),
+        (NAMED, {"label": "uncertain_share link_gbps:1 latency_us:10"}, "slower"),
+        (NAMED, {"mergewise_link_costs": "b"}, "slower"),
+        (NAMED, {"costs": "b"}, "not comparable"),
+        (NAMED, {"mergewise_link": NAMED["mergewise_link"].replace("1 rank", "2 ranks")}, "not comparable"),
+        (NAMED, {"label": "machine_bound"}, "not comparable"),
+    ],
+)
+def test_a_longer_step_is_a_loss_only_with_the_same_work_and_network(mergewise, base, new, verdict):
+    base = {"plan": "a", "mergewise_method": "12"} | base
+    assert f": 1 {verdict}." in compared(mergewise, base, base | new | {"time": 130})[1]
 
 
 def test_another_priority_is_not_comparable(mergewise):

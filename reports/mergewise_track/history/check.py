@@ -2,11 +2,21 @@
 """Compares the newest entry of a history with the baseline, and gives each case a verdict."""
 
 import math
+from collections.abc import Container
 from dataclasses import replace
 
 import numpy as np
 
-from mergewise_track import causes, collectives, fitted_jobs, inference, release_changes, stalls, step_parts
+from mergewise_track import (
+    causes,
+    collectives,
+    fitted_jobs,
+    inference,
+    machine_bound,
+    release_changes,
+    stalls,
+    step_parts,
+)
 from mergewise_track.cases import direction, printable
 from mergewise_track.compare import FROM_ZERO_ADVICE, GAIN_ADVICE
 from mergewise_track.details import NO_DETAILS
@@ -60,8 +70,23 @@ class _Check:
         """
         return new.has(self.newest) and bool(old.entries) and not new.has(old.entries[-1])
 
+    def _machine_bound(self, line: Line) -> Row:
+        row = Row(
+            line.name,
+            "not comparable",
+            machine_bound.ADVICE,
+            base=line.values[line.at(self.baseline_of(line))] if line.values else None,
+            new=line.bound[self.newest],
+            low_power=True,
+            why_not_comparable=machine_bound.TEXT,
+        )
+        row.doubt((), line.details[self.newest].distrust)
+        return row
+
     def absent(self, line: Line) -> Row | None:
         """Reports a case without a new value. Returns None if it ended before the baseline or changed its machine."""
+        if self.newest in line.bound:
+            return self._machine_bound(line)
         expected = bool(line.entries) and max([line.entries[-1], *line.repeated]) >= self.baseline_of(line)
         if problem := line.problems.get(self.newest):
             verdict = "skipped" if not expected and problem.kind == "skipped" else "missing"
@@ -358,24 +383,57 @@ class _Check:
                     found[index].append(checked)
         return [step_parts.judged(row, own, threshold) for row, own in zip(rows, found, strict=True)]
 
+    def _collectives_of(self, line: Line, step: Row, is_refitted: bool, earliest: int) -> Line | None:
+        """Returns the durations of the collectives that were timed by a method from `earliest` to the newest one."""
+        baseline, latest = self.baseline_of(line), line.timeline
+        without_waits, as_timed = (
+            collectives.of_method(figure, earliest, latest)
+            for figure in (collectives.without_waits, collectives.as_timed)
+        )
+        found = None
+        if is_refitted or step.verdict != "not comparable":
+            found = line.since_changed_work(by_fits=False)[0].of_collectives(baseline, without_waits)
+        if step.verdict != "not comparable" and not found:
+            found = line.since_changed_work()[0].of_collectives(baseline, as_timed)
+        return found
+
+    def _judged_collectives(
+        self, steps: list[tuple[Line, Row]], refitted: Container[int], threshold: float
+    ) -> tuple[dict[int, Line | None], dict[int, Row]]:
+        """Returns their lines and verdicts by the index of the case.
+
+        The entries of earlier methods can prove a loss and nothing else, for the reason in collectives.is_valid().
+        """
+        lines, least = [line for line, _ in steps], collectives.threshold_for(threshold)
+        across = {
+            index: self._collectives_of(line, step, index in refitted, earliest=1)
+            for index, (line, step) in enumerate(steps)
+            if any(details.timeline < line.timeline for details in line.details.values())
+        }
+        losses = {
+            index: row for index, row in self._tested_apart(lines, across, least, COLLECTIVES_CARE).items() if row.fails
+        }
+        within = {
+            index: self._collectives_of(line, step, index in refitted, earliest=line.timeline)
+            for index, (line, step) in enumerate(steps)
+            if index not in losses
+        }
+        return across | within, losses | self._tested_apart(lines, within, least, COLLECTIVES_CARE)
+
     def with_other_figures(self, steps: list[tuple[Line, Row]], threshold: float) -> tuple[list[Row], list[Line]]:
         """Judges the collectives, the other parts of the steps, and the cases that each night fitted anew.
 
         Returns the rows of all cases, and the rows and lines of collectives that are slower while their step is not.
         """
-        relative, links, sent = dict[int, Line | None](), dict[int, Line | None](), dict[int, Line | None]()
+        relative, links = dict[int, Line | None](), dict[int, Line | None]()
         for index, (line, step) in enumerate(steps):
             fits, baseline = line.since_changed_work(by_fits=False)[0], self.baseline_of(line)
-            if is_refitted := self._is_refitted(line, step):
+            if self._is_refitted(line, step):
                 relative[index], links[index] = fits.of_relative_steps(baseline), fits.of_link(baseline)
-            if is_refitted or step.verdict != "not comparable":
-                sent[index] = fits.of_collectives(baseline, collectives.without_waits)
-            if step.verdict != "not comparable" and not sent[index]:
-                sent[index] = line.since_changed_work()[0].of_collectives(baseline, collectives.as_timed)
         lines = [line for line, _ in steps]
         of_steps = self._tested_apart(lines, relative, threshold)
         of_links = self._tested_apart(lines, links, fitted_jobs.threshold_for(threshold))
-        of_sent = self._tested_apart(lines, sent, collectives.threshold_for(threshold), COLLECTIVES_CARE)
+        sent, of_sent = self._judged_collectives(steps, links, threshold)
         rows = [step for _, step in steps]
         for index in links:
             line = lines[index]
@@ -399,7 +457,7 @@ def check(history: History, threshold: float) -> tuple[list[Row], list[Line]]:
 
     Returns a row for each case that it has or should have, and all lines with their changepoints.
     """
-    lines = lines_of(history)
+    lines = [line.without_machine_bound() for line in lines_of(history)]
     if not (measured := known_runs.with_result(history)):
         return [], lines
     judge = _Check(history, lines, measured[-1])

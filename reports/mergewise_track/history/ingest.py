@@ -5,7 +5,7 @@ import math
 
 from msgspec import structs
 
-from mergewise_track import inference
+from mergewise_track import inference, machine_bound
 from mergewise_track.cases import Measurement, merge_fields, printable
 from mergewise_track.compare import pooled_measurement, run_values
 from mergewise_track.details import NO_DETAILS, Details, run_ids
@@ -16,16 +16,19 @@ from mergewise_track.history.records import NAMING, Addition, History
 
 def _details(case: list[Measurement]) -> Details:
     """Returns the details of a case's entry. Its interval comes from its runs, if it has enough of them."""
-    pooled = pooled_measurement(case)
+    counted = machine_bound.left_out(case, least=1)
+    pooled = pooled_measurement(counted)
     if not pooled.value:
         kind = pooled.problem.kind if pooled.problem else None
         return Details(runs=run_ids([run.details for run in case]), problem=kind)
-    margin = inference.margin_of([math.log(value) for value in run_values(case)])
-    return pooled.details if margin is None else structs.replace(pooled.details, margin=round(margin, 5))
+    # The runs that were left out must not pass for new ones when their files come again.
+    details = structs.replace(pooled.details, runs=run_ids([run.details for run in case if run.value]))
+    margin = inference.margin_of([math.log(value) for value in run_values(counted)])
+    return details if margin is None else structs.replace(details, margin=round(margin, 5))
 
 
 def _addition(label: str, date: str, cases: dict[int, list[Measurement]], notes: list[Note]) -> Addition:
-    pooled = {index: pooled_measurement(case) for index, case in cases.items()}
+    pooled = {index: pooled_measurement(machine_bound.left_out(case, least=1)) for index, case in cases.items()}
     return Addition(
         label,
         lookup.now(),

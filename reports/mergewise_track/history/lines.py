@@ -10,8 +10,8 @@ from statistics import median
 
 from msgspec import structs
 
-from mergewise_track import collectives, fitted_jobs, release_changes, step_parts
-from mergewise_track.cases import Fields, direction, merge_fields, printable
+from mergewise_track import collectives, fitted_jobs, machine_bound, release_changes, step_parts
+from mergewise_track.cases import RUNNING_RANKS, Fields, direction, merge_fields, printable
 from mergewise_track.details import NO_DETAILS, Details
 from mergewise_track.history import changepoints, known_runs, slow_nodes
 from mergewise_track.history.records import History, Series
@@ -44,6 +44,12 @@ class Line:
     step: Series | None = None  # A line of collectives belongs to this series of steps.
     figures: "dict[str, Line]" = field(default_factory=dict)  # What was judged besides the step, by the row's name.
     spared: list[int] = field(default_factory=list)  # The fast entries since a recurring loss began.
+    bound: dict[int, float] = field(default_factory=dict)  # The values that without_machine_bound() took out.
+
+    @property
+    def timeline(self) -> int:
+        """The method by which the newest value's steps were recorded."""
+        return self.details.get(self.entries[-1], NO_DETAILS).timeline
 
     def software_between(self, old: range, new: range) -> SoftwareChanges:
         """Compares the software of two levels, which are given by the indices of their values."""
@@ -75,6 +81,13 @@ class Line:
     def without(self, entries: Container[int]) -> "Line":
         kept = {entry: value for entry, value in zip(self.entries, self.values, strict=True) if entry not in entries}
         return replace(self, entries=list(kept), values=list(kept.values()))
+
+    def without_machine_bound(self) -> "Line":
+        """Turns the entries in which the machine could not keep up with a named network into ones without a value."""
+        values = zip(self.entries, self.values, strict=True)
+        bound = {entry: value for entry, value in values if self.details.get(entry, NO_DETAILS).machine_bound}
+        problems = dict.fromkeys(bound, Problem("untimed", machine_bound.TEXT))
+        return replace(self.without(bound), bound=bound, problems=self.problems | problems) if bound else self
 
     def since_changed_work(self, by_fits: bool = True) -> tuple["Line", release_changes.Change | None]:
         """Drops the entries before the case's work last changed, and describes that change.
@@ -219,7 +232,9 @@ def lines_of(history: History) -> list[Line]:
     same_name = Counter(series.name for series in history.series)
     lines = []
     for series in history.series:
-        machine = ", ".join(value for key, value in series.machine if key != "ranks")
+        machine = ", ".join(
+            value + " running" * (key == RUNNING_RANKS) for key, value in series.machine if key != "ranks"
+        )
         lines.append(Line(series, printable(series.name + f" [{machine}]" * (same_name[series.name] > 1))))
     counted = known_runs.Counted()
     for entry, additions in enumerate(history.entries.values()):

@@ -3,7 +3,7 @@
 
 import math
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import groupby, pairwise
 from statistics import median
 
 import numpy as np
@@ -42,6 +42,17 @@ class Change:
 
 
 @dataclass(frozen=True)
+class Shares:
+    """The chart of a case's hidden share, with the coordinates of Chart."""
+
+    lines: list[str]  # The points of a line for each method, because their shares are not compared.
+    dots: str
+    ticks: list[tuple[int, str]]
+    values: str
+    newest: str
+
+
+@dataclass(frozen=True)
 class Chart:
     """The chart of one case. x is the index of an entry, and y is a height of scales.py."""
 
@@ -55,6 +66,7 @@ class Chart:
     baseline: int | None
     changes: list[Change]
     latest: str  # A table of the newest values, with their dates and labels.
+    shares: Shares | None  # None if no entry has a hidden share.
 
 
 def _changes(line: Line, is_step: bool) -> list[Change]:
@@ -115,6 +127,25 @@ def _paths(line: Line, scale: Scale, heights: list[int]) -> dict[str, str]:
     return {name: "".join(path) for name, path in parts.items() if path}
 
 
+def _shares(line: Line, count: int) -> Shares | None:
+    """All cases have one scale, so that a wobble of a point does not look like a collapse."""
+    details = {entry: line.details.get(entry, NO_DETAILS) for entry in line.entries}
+    shares = {entry: own.hidden for entry, own in details.items() if own.hidden is not None}
+    if not shares:
+        return None
+    scale, marks = Scale(0, 1, logarithmic=False), [0, 0.5, 1]
+    heights = dict(zip(shares, scale.heights(list(shares.values())), strict=True))
+    by_method = groupby(heights, key=lambda entry: details[entry].timeline)
+    dotted = list(heights) if len(heights) <= _MAX_DOTS else [max(heights)]
+    return Shares(
+        lines=[" ".join(f"{x},{heights[x]}" for x in entries) for _, entries in by_method],
+        dots="".join(f"M{x} {heights[x]}h0" for x in dotted),
+        ticks=[(y, f"{100 * mark:.0f} %") for y, mark in zip(scale.heights(marks), marks, strict=True)],
+        values="|".join(f"{100 * shares[entry]:.0f} %" if entry in shares else "" for entry in range(count)),
+        newest=f"{100 * shares[max(shares)]:.0f} %",
+    )
+
+
 def _chart(history: History, case: Row, steps: Line, threshold: float, entries: list[Entry]) -> Chart:
     """Draws the figure that gave the case its verdict."""
     line = steps.figures.get(case.judged_by, steps)
@@ -146,6 +177,7 @@ def _chart(history: History, case: Row, steps: Line, threshold: float, entries: 
         baseline,
         _changes(line, is_step=line is steps),
         terminal.unwrapped_table(latest),
+        _shares(steps, len(entries)),
     )
 
 

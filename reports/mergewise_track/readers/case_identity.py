@@ -15,6 +15,24 @@ def dtype_field(dtype: str) -> Fields:
     return {} if dtype == USUAL_DTYPE else {"grad_dtype": dtype}
 
 
+def ranks_of(case: Case) -> int | None:
+    """Returns the ranks in the case's name. Histories know a single GPU on a config's `link` by its one rank."""
+    return case.ranks if case.cluster else case.running_ranks or case.ranks
+
+
+def has_named_network(case: Case) -> bool:
+    """A case that failed or was skipped has no flag for its link, but must keep its name."""
+    return case.is_on_named_network or bool(case.cluster and case.running_ranks)
+
+
+def _named_network(case: Case) -> dict[str, str | None]:
+    """A simulated cluster has neither field, so that it pairs with the files that `compare --save` wrote."""
+    if not has_named_network(case):
+        return {}
+    latency = None if case.latency_us is None else f"{case.latency_us:g}"
+    return {"network_latency_us": latency, "network_kind": "modeled"}
+
+
 def _fields(case: Case, config: Config, named: Mapping[str, object]) -> Fields:
     ratio, dtype = case.workload.requested_comm_ratio, case.workload.grad_dtype
     return nonempty_fields(
@@ -23,7 +41,7 @@ def _fields(case: Case, config: Config, named: Mapping[str, object]) -> Fields:
             "file": case.options.get("file"),
             "strategy": case.strategy,
             "workload": case.workload.name,
-            "ranks": case.ranks,
+            "ranks": ranks_of(case),
             **({"comm_ratio": f"{ratio:g}"} if ratio else {"batch": case.workload.batch}),
             "ratio_of": "compressed" if case.workload.ratio_of else None,
             **dtype_field(config.grad_dtype if dtype == USUAL_DTYPE else dtype),
@@ -32,6 +50,7 @@ def _fields(case: Case, config: Config, named: Mapping[str, object]) -> Fields:
             "accelerator": case.accelerator,
             "cluster": case.cluster,
             "gbps": case.gbps and f"{case.gbps:g}",
+            **_named_network(case),
         }
     )
 

@@ -33,10 +33,9 @@ class Context(mergewise_steps.Context):
     library_build_type: str | None = None
 
 
-class Entry(Struct):
+class Entry(mergewise_steps.Counters):
     name: str
     label: str = ""
-    buckets: object = None  # A counter of mergewise_steps.
     run_name: str = ""
     aggregate_name: str = ""
     family_index: int | None = None
@@ -165,9 +164,7 @@ def measurements(raw: dict[str, object]) -> list[Measurement]:
         for case in _of_benchmark(name, runs, machine, software):
             if context.mergewise_version:
                 words = {word for run in runs for word in run.label.split()}
-                case = mergewise_steps.with_details(
-                    case, context, document.mergewise_cases.get(name), words, runs[0].buckets
-                )
+                case = mergewise_steps.with_details(case, context, document.mergewise_cases.get(name), words, runs[0])
             numbered = {"name": f"{name} ({number}){case.fields['name'].removeprefix(name)}"}
             found.append(
                 case if number == 1 else replace(case, fields=numbered, legacy=LegacyKey(case.fields, machine))

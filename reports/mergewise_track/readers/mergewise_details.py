@@ -2,11 +2,12 @@
 """Extracts from a result of `mergewise run` what explains a change of a case: its plan, layer times and costs."""
 
 import hashlib
+import json
 from bisect import bisect_left
 from itertools import accumulate
 
 import msgspec
-from mergewise_report.result_types import Plan, Workload
+from mergewise_report.result_types import Case, Plan, Workload
 from msgspec import Struct
 
 from mergewise_track.details import amounts
@@ -87,6 +88,24 @@ def plan_id(plan: Plan) -> str:
     sends = [[send.get(key) for key in ("begin", "end", "collective")] for send in plan.sends]
     digest = hashlib.sha256(msgspec.json.encode([plan.groups, plan.collective, sends, plan.chunking])).hexdigest()
     return f"{len(plan.groups)} bucket{'s' * (len(plan.groups) != 1)} #{digest[:8]}"
+
+
+def network_id(profile: Profile) -> str:
+    """Identifies a named network by the costs of its collectives. Histories store the id, so its form must not change.
+
+    Six digits count, because compilers round the last ones differently.
+    """
+    costs = msgspec.json.encode([profile.all_reduce, profile.all_gather, profile.reduce_scatter, profile.all_to_all])
+    rounded = json.loads(costs, parse_float=lambda text: f"{float(text):.6g}")
+    return hashlib.sha256(msgspec.json.encode(rounded)).hexdigest()[:8]
+
+
+def hidden_share(case: Case) -> float | None:
+    """Returns the share of the communication that overlapped with compute, or None if nothing was sent or recorded."""
+    parts = case.breakdown
+    if not parts or not parts.busy_ns or parts.hidden_ns is None or (case.ranks or 1) == 1:
+        return None
+    return parts.hidden_ns / parts.busy_ns
 
 
 def costs_of(profile: Profile, plan: Plan, compressor_id: str, size: int) -> dict[str, float]:

@@ -15,6 +15,8 @@ from msgspec import Struct, structs
 
 from mergewise_track import fitted_jobs, problems, stalls
 from mergewise_track.cases import (
+    NETWORK_COSTS,
+    RUNNING_RANKS,
     USUAL_DTYPE,
     Fields,
     LegacyKey,
@@ -27,11 +29,11 @@ from mergewise_track.cases import (
     size_text,
 )
 from mergewise_track.causes import GRADIENTS
-from mergewise_track.details import Details, amounts, margin_between, quotient
+from mergewise_track.details import Details, amounts, margin_between, quotient, share
 from mergewise_track.readers import methods
-from mergewise_track.readers.case_identity import dtype_field, fields_of
+from mergewise_track.readers.case_identity import dtype_field, fields_of, has_named_network, ranks_of
 from mergewise_track.readers.config import Config
-from mergewise_track.readers.mergewise_details import Profile, costs_of, link_ns, plan_id
+from mergewise_track.readers.mergewise_details import Profile, costs_of, hidden_share, link_ns, network_id, plan_id
 from mergewise_track.readers.mergewise_software import rule_of, software_of
 
 RESULT = "mergewise/result/1"
@@ -116,6 +118,20 @@ def _machine(
     )
 
 
+def _machine_of(case: Case, config: Config, environment: Environment, profile: Profile | None) -> Fields:
+    # The waits of a slowed link belong to the job, and the machine has the link of the config.
+    link = case.link and replace(
+        case.link,
+        **{key: config.link[key] for key in ("a_us", "gbps") if case.workload.slowed_link and key in config.link},
+    )
+    machine = _machine(environment, ranks_of(case), link, case.communicator)
+    if has_named_network(case):
+        machine |= nonempty_fields(
+            {"network": "modeled", RUNNING_RANKS: case.running_ranks, NETWORK_COSTS: profile and network_id(profile)}
+        )
+    return machine
+
+
 def _arithmetic(case: Case, config: Config, environment: Environment) -> Fields:
     """Returns how a GPU ran the layers. Older results have only the config's precision, and never used cuDNN."""
     precision = case.precision or str(config.compute.get("precision", "fp32"))
@@ -197,7 +213,7 @@ def _details(case: Case, result: Result, config: Config, profile: Profile | None
     planner = methods.planner_of(case, result.method, has_table, beside_compute)
     if beside_compute and result.environment.get("gpu"):
         planner = max(planner, methods.planner_beside_real_layers(case, result.method))
-    sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {case.ranks} ranks" if plan else ""
+    sent = f"{plan_id(plan)}, {workload.bytes} B, {case.compressor}, {ranks_of(case)} ranks" if plan else ""
     link, is_fitted = workload.slowed_link, workload.requested_comm_ratio and not result.repeats
     passes_ns = (workload.forward_ns or 0) + (workload.backward_ns or 0)
     ratio_batch = (workload.batch or 0) if workload.requested_comm_ratio else 0
@@ -209,6 +225,9 @@ def _details(case: Case, result: Result, config: Config, profile: Profile | None
         planner=planner,
         work=methods.work_of(case, result, config, profile),
         predictor=methods.predictor_of(case, result, config),
+        timeline=methods.timeline_of(result.method),
+        hidden=share(hidden_share(case)),
+        machine_bound=has_named_network(case) and "machine_bound" in case.flags,
         min_latency=methods.min_latency_of(case, result),
         ratio_batch=ratio_batch,
         sample_ns=0 if workload.time_scale else quotient(passes_ns, ratio_batch),
@@ -219,7 +238,7 @@ def _details(case: Case, result: Result, config: Config, profile: Profile | None
         stalling=stalls.mean_against_median(stalls.without_single_stall(case.samples_ns)),
         overlap_cost=_overlap_cost(case) if ratio_batch else 0,
         waits=f"{link.latency_ns / 1e3:.6g} us + {link.ns_per_byte:.6g} ns/B" if link else "",
-        link_ns=link_ns(profile, workload, profile.ranks or case.ranks or 1) if profile and is_fitted else 0,
+        link_ns=link_ns(profile, workload, profile.ranks or ranks_of(case) or 1) if profile and is_fitted else 0,
         scaled=workload.time_scale is not None,
         plans={plan_id(plan): 1} if plan else {},
         buckets={plan_id(plan): len(plan.groups)} if plan else {},
@@ -244,13 +263,8 @@ def measurements(result: Result) -> list[Measurement]:
     }
     for case, (fields, earlier) in zip(result.cases, fields_of(result.cases, config), strict=True):
         value, problem = _measured(case)
-        # The waits of a slowed link belong to the job, and the machine has the link of the config.
-        link = case.link and replace(
-            case.link,
-            **{key: config.link[key] for key in ("a_us", "gbps") if case.workload.slowed_link and key in config.link},
-        )
-        machine = _machine(environment, case.ranks, link, case.communicator)
-        machine |= _arithmetic(case, config, environment)
+        profile = profiles.get(case.profile)
+        machine = _machine_of(case, config, environment, profile) | _arithmetic(case, config, environment)
         if config.compute.get("compressors") == "simulated" and case.compressor != "none":
             machine["compressors"] = "simulated"
         options = nonempty_fields(
@@ -271,7 +285,7 @@ def measurements(result: Result) -> list[Measurement]:
                 software[case.communicator] | options,
                 problem,
                 legacy=LegacyKey(earlier, machine, until=3) if earlier != fields else None,
-                details=_details(case, result, config, profiles.get(case.profile), value),
+                details=_details(case, result, config, profile, value),
                 samples=samples_of(result.run_id or result.started, case.samples_ns or [value]),
             )
         )
@@ -287,7 +301,6 @@ def _points(record: Record) -> list[Measurement]:
         software["hosts"] = " ".join(hosts)
     # A calibration cannot be resumed, so its start and its times identify it.
     digest = hashlib.sha256(msgspec.json.encode([record.started, record.calibrations])).hexdigest()[:16]
-    load = methods.calibration_load_of(record.method, on_gpus=bool(record.environment.gpu))
     # The sizes between the powers of two are there for the fit, and would only repeat their neighbours' verdicts.
     return [
         Measurement(
@@ -302,7 +315,12 @@ def _points(record: Record) -> list[Measurement]:
             software,
             details=Details(
                 margin=margin_between(point.low_ns, point.high_ns),
-                work=load if curve.variant == "beside_compute" else 1,
+                work=methods.work_of_calibration(
+                    record.method,
+                    beside_compute=curve.variant == "beside_compute",
+                    on_gpus=bool(record.environment.gpu),
+                    has_emulated_link=record.link is not None,
+                ),
                 runs={digest: point.ns} if record.started else {},
             ),
             size=MessageSize((curve.collective, curve.variant), point.bytes),

@@ -28,6 +28,8 @@ _SHORT_NAMES = {
 }
 # Entries that have the config's other keys may lack these, so their owner is the run.
 _LINK = ("config.link.a_us", "config.link.gbps", "config.link.ranks")
+# These describe all named networks of a run. A case has its own network in its name and its machine.
+_NETWORKS = ("config.link.clusters", "config.link.bandwidths_gbps", "config.link.network_latency_us", "link_costs")
 _OF_RULES = {"commands": COMMAND, "scripts": SCRIPT}
 
 
@@ -82,7 +84,7 @@ def software_of(facts: Facts, environment: Mapping[str, Any], communicator: Comm
     found = _beside_facts(environment)
     if communicator.nccl_version:  # Older results have the version only here, and histories only for such cases.
         found["NCCL"] = str(shared.pop("version.nccl", communicator.nccl_version))
-    return found | nonempty_fields({_key(name): text for name, text in flattened(shared)})
+    return found | nonempty_fields({_key(name): text for name, text in flattened(shared) if name not in _NETWORKS})
 
 
 def rule_of(facts: Facts, strategy: str) -> Fields:

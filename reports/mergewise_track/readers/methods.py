@@ -28,6 +28,8 @@ class Method(IntEnum):
     OWN_OPERANDS = 10
     FSDP2_SCHEDULE = 11
     LATENCY_OF_EVERY_RATIO = 12
+    TIMED_OVERLAP = 13
+    OWN_CLOCKS = 14
 
 
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
@@ -63,6 +65,8 @@ def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = 
         Method.ZERO_WAITS: case.strategy == "deepspeed" or searches_the_model,
         Method.QUEUEING: fits_a_line,
         Method.OWN_OPERANDS: times_candidates,  # It also shortened the timing of each candidate.
+        # Since then, a search times each candidate once, and real layers and their overlap are timed more briefly.
+        Method.TIMED_OVERLAP: case.probes or plans_beside_compute,
     }
     return _latest(method, changes)
 
@@ -86,7 +90,7 @@ def _holds_two_sms_alone(case: Case, config: Config) -> bool:
     """Whether one GPU emulates a slow link for this case, and nobody chose the number of thread blocks."""
     swept = dict(setting.split("=", 1) for setting in case.sweep.split() if "=" in setting)
     has_given_blocks = str(swept.get("max_ctas", config.nccl.get("max_ctas", 0))) != "0"
-    if case.ranks != 1 or not case.link or has_given_blocks:
+    if (case.running_ranks or case.ranks) != 1 or not case.link or has_given_blocks:
         return False
     return any(gbps and gbps < _FAST_NETWORK_GBPS for gbps in (case.link.gbps, config.link.get("gbps")))
 
@@ -112,6 +116,10 @@ def work_of(case: Case, result: Result, config: Config, profile: Profile | None)
         Method.OWN_PRIORITIES: on_gpus and (_holds_two_sms_alone(case, config) or has_raised_priority),
         # Since then, the weights and the saved activations of real layers come from memory, and not from the cache.
         Method.OWN_OPERANDS: config.has_real_gemms,
+        # It gave each thread block of a pass over memory one tile.
+        Method.TIMED_OVERLAP: on_gpus and config.has_real_gemms,
+        # Since then, each rank holds a collective by its own clock, and deducts what it overslept from the next one.
+        Method.OWN_CLOCKS: case.link,
     }
     return _latest(result.method, changes)
 
@@ -128,28 +136,52 @@ def min_latency_of(case: Case, result: Result) -> MinLatency:
     return "with_rate" if waits.ns_per_byte else "alone"
 
 
-def work_of_steps(method: int, has_real_gemms: bool) -> int:
+def work_of_steps(method: int, *, has_real_gemms: bool, on_gpus: bool, has_emulated_link: bool) -> int:
     """Like work_of(), for `mergewise_steps`, which did not exist before OWN_PRIORITIES.
 
     LATENCY_OF_EVERY_RATIO changed only the jobs that it fits anew, whose rows are never compared.
     """
-    return _latest(method, {Method.OWN_OPERANDS: has_real_gemms})
+    changes: dict[Method, object] = {
+        Method.OWN_OPERANDS: has_real_gemms,
+        Method.TIMED_OVERLAP: on_gpus and has_real_gemms,
+        Method.OWN_CLOCKS: has_emulated_link,
+    }
+    return _latest(method, changes)
 
 
-def calibration_load_of(method: int, on_gpus: bool) -> int:
-    """The aspect is the layers beside which collectives are calibrated. LANGUAGE_LOSS shortened those of a GPU."""
-    return _latest(method, {Method.LANGUAGE_LOSS: on_gpus, Method.OWN_OPERANDS: True})
+def work_of_calibration(method: int, *, beside_compute: bool, on_gpus: bool, has_emulated_link: bool) -> int:
+    """Like work_of(), for a calibrated collective and the layers beside it. LANGUAGE_LOSS shortened those of a GPU."""
+    changes: dict[Method, object] = {
+        Method.LANGUAGE_LOSS: beside_compute and on_gpus,
+        Method.OWN_OPERANDS: beside_compute,
+        Method.TIMED_OVERLAP: beside_compute and on_gpus,
+        Method.OWN_CLOCKS: has_emulated_link,
+    }
+    return _latest(method, changes)
+
+
+def timeline_of(method: int) -> int:
+    """The aspect is the recorded steps, which give the hidden share and the durations of the collectives.
+
+    TIMED_OVERLAP records up to ten instead of three or four, and takes their medians instead of means.
+    """
+    return _latest(method, {Method.TIMED_OVERLAP: True})
 
 
 def predictor_of(case: Case, result: Result, config: Config) -> int:
     """The aspect is the prediction of a measured step.
 
-    OWN_PRIORITIES shortened each collective that starts while no layer of a GPU runs.
+    OWN_PRIORITIES shortened each collective that starts while no layer of a GPU runs. TIMED_OVERLAP measures the cost
+    of overlap without the forward pass.
     """
     # DDP's default has too few of them for that to reach a threshold.
     is_default_ddp = case.strategy == "ddp" and not case.named_options
     has_queueing = result.environment.get("gpu") and config.has_real_gemms
-    return _latest(result.method, {Method.OWN_PRIORITIES: has_queueing and not is_default_ddp})
+    changes: dict[Method, object] = {
+        Method.OWN_PRIORITIES: has_queueing and not is_default_ddp,
+        Method.TIMED_OVERLAP: config.has_real_gemms,
+    }
+    return _latest(result.method, changes)
 
 
 def _had_simple_schedule(case: Case, profile: Profile | None) -> bool:
