@@ -29,7 +29,7 @@ if [ "$describe" = yes ]; then
   say "or sudo; docs/install.md has a way without. pip installs matplotlib, SciPy${extra:+, pytest} and a few others into .venv,"
   say "and NVIDIA's NVTX headers into build/nvtx."
   if [ "$tests" = yes ]; then
-    say "these tests also need clang, Slurm, Open MPI, Chromium and the distribution's PyTorch from apt, and a current"
+    say "these tests also need clang, Slurm, Open MPI, Chromium, LaTeX and the distribution's PyTorch from apt, and a current"
     say "PyTorch with Transformers, Diffusers, timm, Lightning, DeepSpeed and Megatron Core in .venv-torch (about 2 GB)."
     say "pip also installs MkDocs into .venv."
   fi
@@ -49,7 +49,7 @@ packages=(
 if [ "$tests" = yes ]; then
   packages+=(clang 'clang-format-14|clang-format' 'clang-tidy-14|clang-tidy' clang-tidy-22? libclang-rt-dev lld llvm
              codespell fonts-liberation iproute2 libzstd-dev python3-torch? python3-torchvision? python3-yaml shellcheck
-             mpich munge openmpi-bin slurm-client slurmctld slurmd zsh fish)
+             mpich munge openmpi-bin slurm-client slurmctld slurmd texlive-latex-recommended zsh fish)
 fi
 if [ "$nightly" = yes ]; then packages+=(bible-kjv dataset-fashion-mnist); fi
 if [ "$compilers" = yes ]; then packages+=(g++-11 g++-aarch64-linux-gnu qemu-user); fi

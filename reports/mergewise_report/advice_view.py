@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lays out the stored advice: the timelines that go with it, and its maps over networks and ranks."""
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass
 
 from mergewise_report import fields, maps, metrics, untimed
@@ -61,7 +61,7 @@ def steps(result: Result, advice: SettingAdvice | None, setting: Job | None) -> 
     return [step for step in found if step.end_ns > 0]
 
 
-def strategy_steps(job: Job | None) -> list[Step]:
+def strategy_steps(job: Job | None, renamed: Callable[[str, Case], str] = lambda name, _: name) -> list[Step]:
     """Returns a measured step of each case, in the ranking's order. Of many, it keeps the default and the fastest."""
     if job is None or job.plain.simulated:
         return []
@@ -72,12 +72,17 @@ def strategy_steps(job: Job | None) -> list[Step]:
         if any(span.end_ns > 0 for span in row.case.spans)
     ]
     kept = {entry[-1].case.index for entry in sorted(rows, key=lambda entry: entry[:-1])[:_MAX_STRATEGY_STEPS]}
-    return [Step(row.full_name, _hidden(row.case), row.case.spans) for *_, row in rows if row.case.index in kept]
+    return [
+        Step(renamed(row.full_name, row.case), _hidden(row.case), row.case.spans)
+        for *_, row in rows
+        if row.case.index in kept
+    ]
 
 
 def _hidden(case: Case) -> str:
     hidden = case.row.hidden
-    return "" if hidden is None else f"hides {100 * hidden:.0f} %{slowdown_remark(hidden, case.row.compute_slowdown)}"
+    slowdown = slowdown_remark(hidden, case.row.compute_slowdown)
+    return "" if hidden is None else f"hides {100 * hidden:.0f} %{case.row.hidden_mark}{slowdown}"
 
 
 def _of_candidate(result: Result, candidate: Candidate, prefix: str) -> Step:
@@ -92,7 +97,8 @@ def _of_case(case: Case, name: str) -> Step:
         hidden = case.row.hidden
         remark = "measured" + ", unsure" * bool(case.distrust)
         if hidden is not None:
-            remark += f"; communication {percent(hidden)} hidden{slowdown_remark(hidden, case.row.compute_slowdown)}"
+            remark += f"; communication {percent(hidden)}{case.row.hidden_mark} hidden"
+            remark += slowdown_remark(hidden, case.row.compute_slowdown)
         return Step(name, remark, spans)
     return Step(name, _predicted(case.fits), case.predicted_spans)
 

@@ -52,27 +52,22 @@ def of_row(row: metrics.Row, result: Result) -> BucketRow:
     )
 
 
-def _ranks(case: Case) -> int:
-    """Returns the number of ranks that the times stand for. One GPU may emulate several."""
-    return (case.link and case.link.ranks) or case.ranks or 1
-
-
 def samples_per_s(case: Case, result: Result) -> float | None:
     """Returns the throughput of all ranks together, or None without a time or a batch size."""
     time, work = metrics.time_of(case, result.simulated), case.workload
     # A file that states no batch size counts as batch 1, which must not be taken for a real one.
-    if not time or not work.batch or (work.batch == 1 and result.has_given_times):
+    if not time or not work.batch or (work.batch == 1 and result.has_given_times) or "machine_bound" in case.flags:
         return None
     if work.requested_comm_ratio and not has_real_compute(result):  # Scaled layer times belong to no batch.
         return None
     profile = result.profiles.get(case.profile)
     steps = profile.get("accumulation") if isinstance(profile, dict) else None
-    return float(1e9 * work.batch * _ranks(case) * (steps if isinstance(steps, int) else 1) / time)
+    return float(1e9 * work.batch * (case.ranks or 1) * (steps if isinstance(steps, int) else 1) / time)
 
 
 def bus_gbps(case: Case) -> float | None:
     """Returns the bits that a rank sends in a ring per nanosecond of its collectives, or None if not measured."""
-    ranks = _ranks(case)
+    ranks = case.ranks or 1
     if not metrics.is_timed(case) or case.breakdown is None or ranks < 2:
         return None
     compression = case.compression

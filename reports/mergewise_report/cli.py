@@ -13,6 +13,7 @@ from mergewise_export import __version__
 from mergewise_torch.binary import find_binary
 
 from mergewise_report import launches, tracking_commands
+from mergewise_report.asked_figures import with_figures
 from mergewise_report.document import Node, ResultError, read
 from mergewise_report.older_builds.advice import with_advice
 from mergewise_report.outputs import reject_input_as_output, write_atomically
@@ -69,6 +70,7 @@ def main(arguments=None):
         "or the output of `reproduce` or `diagnose`",
     )
     _add_measured(html)
+    _add_baseline(html)
     html.add_argument("-o", "--output", "--out", required=True, metavar="FILE", help="HTML file to write")
     _add_export(commands)
     is_short = bool(arguments) and _names_a_result(arguments[0], commands.choices)
@@ -123,6 +125,15 @@ def _add_measured(command: argparse.ArgumentParser) -> None:
     )
 
 
+def _add_baseline(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
+        "--baseline",
+        default="",
+        metavar="STRATEGY",
+        help="add each case's change against this strategy, and draw the curves of changes against it",
+    )
+
+
 def _add_export(commands: argparse._SubParsersAction) -> None:
     export = commands.add_parser(
         "export",
@@ -138,15 +149,16 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
     for form, what in _FORMS.items():
         export.add_argument(f"--{form}", action="store_true", help=what)
     export.add_argument("--paper", action="store_true",
-                        help="write only the overview figures, at a column's width and without captions")
+                        help="write only the main figures, at a column's width and without captions, and the scaling tables as LaTeX")
     _add_measured(export)
+    _add_baseline(export)
     export.add_argument(
         "-o", "--output", "--out", metavar="DIR", help="directory (default: export, next to the first result)"
     )
 
 
 def _export(options: argparse.Namespace) -> int:
-    results = [launches.result_or_launches(read(path)) for path in options.results]
+    results = [with_figures(launches.result_or_launches(read(path)), options.baseline) for path in options.results]
     errors = _errors(results, options.measured)
     forms = [form for form in _FORMS if getattr(options, form)] or (["svg", "pdf"] if options.paper else list(_FORMS))
     folder = Path(options.output or Path(options.results[0]).parent / "export")
@@ -159,15 +171,15 @@ def _export(options: argparse.Namespace) -> int:
 
 def _html(options):
     documents = [read(path) for path in options.results]
-    page = _page_of_its_own(documents, options.measured)
-    results = [] if page else [launches.result_or_launches(root) for root in documents]
+    page = _page_of_its_own(documents, bool(options.measured or options.baseline))
+    results = [] if page else [with_figures(launches.result_or_launches(root), options.baseline) for root in documents]
     page = page or _result_page(results, options.measured)
     reject_input_as_output(options.output, _inputs(options, results))
     write_atomically(Path(options.output), page)
     return 0
 
 
-def _page_of_its_own(documents: list[Node], measured: list[str]) -> str | None:
+def _page_of_its_own(documents: list[Node], has_options: bool) -> str | None:
     """The page of the papers or of a diagnosis, or None where all documents are results."""
     from mergewise_report import diagnosis, reproduction  # Jinja2 takes a while, in which Ctrl-C must be caught.
 
@@ -176,7 +188,7 @@ def _page_of_its_own(documents: list[Node], measured: list[str]) -> str | None:
     if not found:
         return None
     root, kind = found[0]
-    if len(documents) > 1 or measured:
+    if len(documents) > 1 or has_options:
         raise ResultError(f"{root.file}: is a {kind}, which has a page of its own; give it alone")
     if kind == "reproduction":
         return reproduction.build(reproduction.papers_from(root))

@@ -6,7 +6,7 @@ from pathlib import PurePosixPath
 
 from mergewise_report import metrics
 from mergewise_report.results import Case, Result
-from mergewise_report.units import NBSP, duration, rate
+from mergewise_report.units import NBSP, duration, join_words, plural, rate
 
 _ALIKE = 0.95  # Latencies within this factor count as one.
 
@@ -60,9 +60,11 @@ def _real_parts(result: Result) -> str:
     cases = [case for case in result.cases if metrics.is_timed(case)]
     if result.simulated or not cases:
         return ""
-    sending = [case for case in cases if case.ranks != 1 or metrics.stands_for_several(case)]
+    sending = [case for case in cases if case.ranks != 1]
     if not sending:
         link = "none, since one rank sends nothing"
+    elif any(case.is_on_named_network for case in sending):
+        link = "modeled, as on the named networks"
     elif any(case.link or "link_emulated" in case.flags for case in sending):
         link = "emulated"
     else:
@@ -76,4 +78,25 @@ def _real_parts(result: Result) -> str:
         link += " in some jobs" * (len(factors) < len(cases))
     link += _fitted_link(cases)
     layers = "real GEMMs" if has_real_compute(result) else _simulated_layers(result)
-    return f"Compute: {layers}.{' Compressors: simulated.' * has_simulated_compressors(result)} Link: {link}."
+    parts = f"Compute: {layers}.{' Compressors: simulated.' * has_simulated_compressors(result)} Link: {link}."
+    return " ".join([parts, *stand_ins(cases), *_predicted_search(result, cases)])
+
+
+def stand_ins(cases: Sequence[Case]) -> list[str]:
+    """Says which ranks ran, and which were stood for. It says nothing if all of them ran."""
+    by_processes: dict[int | None, set[int]] = {}
+    for case in cases:
+        by_processes.setdefault(case.running_ranks if case.has_stand_ins else None, set()).add(case.ranks or 1)
+    real = by_processes.pop(None, set()) - {1}
+    sentences = [
+        f"{plural(processes, 'process', 'processes')} stood for {join_words(list(map(str, sorted(ranks))))} ranks."
+        for processes, ranks in by_processes.items()
+    ]
+    ran = [f"The jobs of {join_words(list(map(str, sorted(real))))} ranks ran all of them."] if real else []
+    return sentences and sentences + ran
+
+
+def _predicted_search(result: Result, cases: Sequence[Case]) -> list[str]:
+    searches = any(case.strategy == "mergecomp" and not case.row.replaces_built_in for case in cases)
+    is_predicted = searches and result.config.get("search") == "model"
+    return ["MergeComp predicted the times of its candidate plans, and did not measure them."] * is_predicted

@@ -30,7 +30,10 @@ def _whose(cases: Sequence[Case]) -> str:
         lambda case: case.workload.title,
         lambda case: case.name,
         lambda case: case.full_name + " without compression" * (case.compressor == "none"),
-        lambda case: f"{case.full_name} on {case.workload.title} with {plural(case.ranks or 1, 'rank')}",
+        lambda case: (
+            f"{case.full_name} on {case.workload.title} with {case.ranks_text}"
+            + f" on {metrics.network_name(case)}" * bool(case.cluster)
+        ),
     ]
     name = next((naming for naming in namings if set(map(naming, bad)).isdisjoint(map(naming, good))), namings[-1])
     if name is namings[-1] and len(bad) > 1:

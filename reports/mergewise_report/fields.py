@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from statistics import median
 
 from mergewise_report import metrics
-from mergewise_report.metrics import OPTIMAL, facts
+from mergewise_report.metrics import facts
 from mergewise_report.units import NBSP, plural
 from mergewise_report.verdict import Change
 
@@ -34,11 +34,8 @@ class Cell:
 
     times: dict  # display name -> ns, in the verdict's order
     leaders: tuple[str, ...]
-    optimal_ns: float | None
-    alone_ns: float | None
     default_ns: float | None = None  # of DDP's default
     changes: dict[str, Change] = field(default_factory=dict)  # by display name, against DDP's default
-    one_node: bool = False
     too_large: frozenset = frozenset()  # These strategies do not fit into the GPU's memory.
 
     @property
@@ -95,8 +92,10 @@ class Field:
 def fields(result):
     """The fields of a simulated result, in the order of the file."""
     found = {}
+    has_named_networks = any(case.is_on_named_network for case in result.cases)
     for section in metrics.sections(result):
-        if section.timed and (case := section.timed[0].case).ranks:
+        # One rank has no named network, and would be a row of its own in each map.
+        if section.timed and (case := section.timed[0].case).ranks and (case.cluster or not has_named_networks):
             work = case.workload
             key = (work.title, work.batch, work.times, work.times_from, case.accelerator)
             found.setdefault(key, []).append((case, section))
@@ -136,17 +135,11 @@ def _field(sections, where):
 
 def _cell(section):
     cases = [row.case for row in section.timed]
-    bounds = [c.predicted_ns for c in cases if c.strategy == OPTIMAL]
-    bounds += [c.optimal_ns for c in cases if c.optimal_ns is not None]
-    alone = [c.compute_alone_ns for c in cases if c.compute_alone_ns is not None]
     return Cell(
         times={row.name: row.case.predicted_ns for row in section.timed},
         leaders=tuple(row.name for row in section.timed if row.entry is None or row.entry.leads),
-        optimal_ns=min(bounds, default=None),
-        alone_ns=min(alone, default=None),
         default_ns=next((c.predicted_ns for c in cases if c.index == section.ranking.baseline), None),
         changes={row.name: row.entry.change for row in section.timed if row.entry and row.entry.change},
-        one_node=cases[0].one_node,
         too_large=frozenset(row.name for row in section.timed if not row.case.fits),
     )
 

@@ -2,101 +2,143 @@
 """Finds the jobs that differ in only one number, such as the ranks, so that each strategy can be drawn as a curve."""
 
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mergewise_report import metrics
 from mergewise_report.conditions import has_real_compute
-from mergewise_report.metrics import Section
-from mergewise_report.results import Case, Result
-from mergewise_report.units import NBSP
+from mergewise_report.metrics import Row, Section
+from mergewise_report.panels import AXES, Curve, Panel, Point, Quantity
+from mergewise_report.prediction_error import Band, Errors
+from mergewise_report.result_types import DEFAULT_NAME, Case, Result
+from mergewise_report.rows import Estimate
+from mergewise_report.strategy_descriptions import readable, readable_name
 
-# Maps a swept value to the label of its axis, and to its form in the title of a panel.
-AXES = {
-    "comm_ratio": ("comm_ratio: one all-reduce / backward pass", "ratio {:g}"),
-    "batch": ("batch", "batch {:g}"),
-    "ranks": ("ranks", f"{{:g}}{NBSP}ranks"),
-    "bandwidth": ("bandwidth, Gbit/s", f"{{:g}}{NBSP}Gbit/s"),
-    "latency": ("latency, µs", f"latency {{:g}}{NBSP}µs"),
-}
 BOUND = "all-reduce bound"
 _COMPRESSED_BOUND = "message bound"
-
-
-@dataclass(frozen=True)
-class Point:
-    x: float
-    y: float
-    interval: tuple[float, float] | None = None
-    fits: bool = True
-
-
-@dataclass(frozen=True)
-class Curve:
-    name: str
-    strategy: str  # It is "" for the bound.
-    points: tuple[Point, ...]
-    is_baseline: bool = False
-
-
-@dataclass(frozen=True)
-class Panel:
-    title: str
-    model: str
-    axis: str  # It is a key of AXES.
-    shows_change: bool  # The curves are changes against DDP's default, and otherwise steps in nanoseconds.
-    curves: tuple[Curve, ...]
+_NETWORK = ("cluster", "bandwidth", "latency")
+_MOST_BANDS = 4  # More of them hide each other, so only the leader and WFBP then have one.
+_Place = dict[str, Hashable]
 
 
 @dataclass(frozen=True)
 class JobSweep:
     steps: Panel
-    changes: Panel | None  # It needs DDP's default in every job, and another strategy.
+    changes: Panel | None  # It needs the baseline in every job, and another strategy.
+    efficiency: Panel | None  # Only a sweep of the ranks can have these two.
+    speedup: Panel | None
+    name: str  # It is the axis and a number, such as "ranks2".
+    workload: Hashable  # Sweeps share it if they differ only in their networks and compressors.
+    workload_title: str
+    compressor: str
+    gbps: float
 
 
-def job_sweeps(result: Result) -> Iterator[JobSweep]:
+def job_sweeps(result: Result, errors: Errors | None = None) -> Iterator[JobSweep]:
+    """The `errors` of prediction become bands around a simulation's curves over the ranks."""
     sections = [section for section in metrics.sections(result) if section.timed]
     clusters = _clusters(result)
-    places = [_coordinates(section.timed[0].case, clusters) for section in sections]
+    located = [(_coordinates(section.timed[0].case, clusters), section) for section in sections]
     for axis in AXES:
+        entries = _along_ranks(located) if axis == "ranks" else located
+        places = [place for place, _ in entries]
         series = list(_series(axis, places, has_real_compute(result)))
         firsts = [places[indices[0]] for indices in series]
-        for indices, first in zip(series, firsts, strict=True):
-            named = [
-                key
+        for number, (indices, first) in enumerate(zip(series, firsts, strict=True), 1):
+            named = {
+                key: AXES[key][1].format(first[key]) if key in AXES else str(first[key])
                 for key in first
                 if key != axis
                 and first[key] is not None
-                and key not in ("model", "times")
+                and key not in ("model", "times", "compressor")
                 and len({other[key] for other in firsts if other["model"] == first["model"]}) > 1
                 and len({places[index][key] for index in indices}) == 1
-            ]
-            case = sections[indices[0]].timed[0].case
-            parts = [
-                AXES[key][1].format(first[key]) if key in AXES else str(first[key])
-                for key in named
-                if key != "compressor"
-            ]
-            title = ", ".join([case.workload.name, *parts, *[case.compressor] * (case.compressor != "none")])
-            own = [(float(str(places[index][axis])), sections[index]) for index in indices]
-            steps, changes = (
-                Panel(title, case.workload.name, axis, kind, _curves(own, kind)) for kind in (False, True)
-            )
-            has_changes = all(section.ranking.baseline is not None for _, section in own if section.ranking.rows)
-            is_curve = sum(len(curve.points) > 1 for curve in changes.curves if curve.strategy) > 1
-            yield JobSweep(steps, changes if has_changes and is_curve else None)
+            }
+            own = sorted(((float(str(places[i][axis])), entries[i][1]) for i in indices), key=lambda pair: pair[0])
+            yield _sweep(axis, number, own, named, result, errors if result.simulated and axis == "ranks" else None)
+
+
+def _sweep(
+    axis: str,
+    number: int,
+    jobs: Sequence[tuple[float, Section]],
+    named: dict[str, str],
+    result: Result,
+    errors: Errors | None,
+) -> JobSweep:
+    case = jobs[-1][1].timed[0].case
+    if axis != "ranks" and case.has_stand_ins:
+        named = named | {"ranks": case.ranks_text}
+    workload = ", ".join([case.workload.name, *(text for key, text in named.items() if key not in _NETWORK)])
+    title = ", ".join([workload, *[case.compressor] * (case.compressor != "none")])
+    network, against = _network(case, axis, named), readable(result.baseline) or DEFAULT_NAME
+
+    def panel(quantity: Quantity) -> Panel:
+        curves = _curves(jobs, quantity, bool(result.baseline), errors)
+        return Panel(title, case.workload.name, axis, quantity, curves, network, against)
+
+    def if_drawn(quantity: Quantity, least_curves: int) -> Panel | None:
+        made = panel(quantity)
+        return made if sum(len(curve.points) > 1 for curve in made.curves if curve.strategy) >= least_curves else None
+
+    has_baseline = result.baseline or all(own.ranking.baseline is not None for _, own in jobs if own.ranking.rows)
+    return JobSweep(
+        steps=panel(Quantity.STEP),
+        changes=if_drawn(Quantity.CHANGE, 2) if has_baseline else None,
+        efficiency=if_drawn(Quantity.EFFICIENCY, 1) if axis == "ranks" else None,
+        speedup=if_drawn(Quantity.SPEEDUP, 1) if axis == "ranks" else None,
+        name=f"{axis.replace('_', '-')}{number}",
+        workload=(workload, case.workload.times, case.workload.times_from if result.simulated else ""),
+        workload_title=workload,
+        compressor=case.compressor,
+        gbps=case.gbps or 0,
+    )
+
+
+def _network(case: Case, axis: str, named: dict[str, str]) -> str:
+    """Says where the times hold, without the swept value. `named` has what differs between the panels."""
+    if not case.cluster:
+        return "emulated link" * bool(case.link)
+    fixed = replace(
+        case, gbps=None if axis == "bandwidth" else case.gbps, latency_us=None if axis == "latency" else case.latency_us
+    )
+    if case.running_ranks:
+        return ", ".join([metrics.network_name(case), *metrics.rate_and_latency(fixed)])
+    # In a simulation that sweeps the latency, the name of a cluster has it.
+    cluster = named.get("cluster", "") if axis == "latency" else case.cluster
+    rate = (
+        [] if case.one_node and "bandwidth" not in named else metrics.rate_and_latency(replace(fixed, latency_us=None))
+    )
+    return ", ".join(filter(None, ("" if "accelerator" in named else case.accelerator, cluster, *rate)))
+
+
+def _along_ranks(located: Sequence[tuple[_Place, Section]]) -> list[tuple[_Place, Section]]:
+    """One rank has no network, and begins the curve of each. A ratio gives each number of ranks another job."""
+    usable = [(place, section) for place, section in located if not place["comm_ratio"]]
+    networks = dict.fromkeys(tuple(place[key] for key in _NETWORK) for place, _ in usable if place["cluster"])
+    found = []
+    for place, section in usable:
+        is_shared = networks and not place["cluster"] and place["ranks"] == 1
+        copies = [place | dict(zip(_NETWORK, network, strict=True)) for network in networks] if is_shared else [place]
+        found += [(copy, section) for copy in copies]
+    return found
 
 
 def _clusters(result: Result) -> dict[str, str]:
-    """A sweep of the latency names each cluster anew. Every latency has all clusters, in the config's order."""
-    hardware, given = result.config.get("hardware"), result.config.get("clusters")
-    if not (isinstance(hardware, dict) and isinstance(hardware.get("network_latency_us"), list)):
+    """Returns the name of each cluster without its latency, if that is swept.
+
+    A simulation then names each cluster anew. Every latency has all clusters, in the config's order.
+    """
+    link, hardware = (own if isinstance(own := result.config.get(key), dict) else {} for key in ("link", "hardware"))
+    if not any(isinstance(part.get("network_latency_us"), list) for part in (link, hardware)):
         return {}
+    given = link.get("clusters") or result.config.get("clusters")
     names = [name if isinstance(name, str) else "" for name in given] if isinstance(given, list) else []
     by_latency: dict[float | None, dict[str, None]] = {}
     for case in result.cases:
-        by_latency.setdefault(case.latency_us, {})[case.cluster] = None
+        if case.cluster:
+            by_latency.setdefault(case.latency_us, {})[case.cluster] = None
     return {
-        cluster: "".join(names[number : number + 1]) or f"cluster {number + 1}"
+        cluster: ("".join(names[number : number + 1]) or f"cluster {number + 1}") if result.simulated else cluster
         for clusters in by_latency.values()
         for number, cluster in enumerate(clusters)
     }
@@ -137,22 +179,58 @@ def _series(axis: str, places: Sequence[dict[str, Hashable]], fits_batch: bool) 
                 yield indices
 
 
-def _curves(sections: Sequence[tuple[float, Section]], shows_change: bool) -> tuple[Curve, ...]:
+def _estimate(row: Row, section: Section, quantity: Quantity, has_baseline: bool) -> Estimate | None:
+    if quantity is Quantity.STEP:
+        return Estimate(row.step_ns, *(row.interval or (None, None)))
+    if quantity is not Quantity.CHANGE:
+        return row.case.row.efficiency if quantity is Quantity.EFFICIENCY else row.case.row.speedup
+    if has_baseline:
+        return row.case.row.versus
+    if row.entry and (change := row.entry.change):
+        return Estimate(change.value, change.low, change.high)
+    return Estimate(0, None, None) if row.case.index == section.ranking.baseline else None
+
+
+def _band(y: float, quantity: Quantity, band: Band) -> tuple[float, float] | None:
+    if quantity is Quantity.CHANGE:
+        return None
+    return band.around(y) if quantity is Quantity.STEP else (y * (1 + band.low), y * (1 + band.high))
+
+
+def _reference(x: float, section: Section, quantity: Quantity, has_baseline: bool) -> tuple[str, float | None]:
+    """Returns the name and the value of the dotted line. The bound's change is against DDP's default."""
+    ranking = section.ranking
+    if quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP):
+        return "ideal", x if quantity is Quantity.SPEEDUP else 1.0
+    change = None if has_baseline else ranking.bound_change
+    name = BOUND if ranking.compressor == "none" else _COMPRESSED_BOUND
+    return name, ranking.bound_ns if quantity is Quantity.STEP else change
+
+
+def _curves(
+    jobs: Sequence[tuple[float, Section]], quantity: Quantity, has_baseline: bool, errors: Errors | None
+) -> tuple[Curve, ...]:
+    """They stand in the order of the last job's ranking."""
     points: dict[tuple[str, str, bool], list[Point]] = {}
-    for x, section in sorted(sections, key=lambda pair: pair[0]):
-        for row in section.timed:
-            change = row.entry.change if row.entry else None
-            own = points.setdefault((row.name, row.case.strategy, row.case.is_default), [])
-            if not shows_change:
-                own.append(Point(x, row.step_ns or 0, row.interval, row.case.fits))
-            elif change:
-                interval = None if change.low is None or change.high is None else (change.low, change.high)
-                own.append(Point(x, change.value, interval, row.case.fits))
-            elif row.case.index == section.ranking.baseline:
-                own.append(Point(x, 0, None, row.case.fits))
-        if (bound := section.ranking.bound_change if shows_change else section.ranking.bound_ns) is not None:
-            name = BOUND if section.ranking.compressor == "none" else _COMPRESSED_BOUND
-            points.setdefault((name, "", False), []).append(Point(x, bound))
-    return tuple(
-        Curve(name, strategy, tuple(own), is_default) for (name, strategy, is_default), own in points.items() if own
-    )
+    last = jobs[-1][1].timed
+    for x, section in reversed(jobs):
+        for row in section.with_times:
+            case, estimate = row.case, _estimate(row, section, quantity, has_baseline)
+            if estimate is None or (y := estimate.shown) is None:
+                continue
+            is_banded = len(last) <= _MOST_BANDS or row.name == last[0].name or case.strategy == "wfbp"
+            point = Point(
+                x,
+                y,
+                estimate.interval,
+                fits=case.fits,
+                is_machine_bound="machine_bound" in case.flags,
+                stand_ins=(case.running_ranks or 0) if case.has_stand_ins else 0,
+                band=_band(y, quantity, errors.of(case.strategy)) if errors and is_banded else None,
+            )
+            is_baseline = case.is_default and not (has_baseline and quantity is Quantity.CHANGE)
+            points.setdefault((readable_name(row.name, case), case.strategy, is_baseline), []).insert(0, point)
+        name, value = _reference(x, section, quantity, has_baseline)
+        if value is not None:
+            points.setdefault((name, "", False), []).insert(0, Point(x, value))
+    return tuple(Curve(name, strategy, tuple(own), is_default) for (name, strategy, is_default), own in points.items())

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from mergewise_report import metrics
 from mergewise_report.results import Case, Result
 from mergewise_report.rows import ratio_text
-from mergewise_report.units import NBSP, plural
+from mergewise_report.units import NBSP
 
 
 @dataclass(frozen=True)
@@ -97,7 +97,9 @@ def _variants(cases: Sequence[Case]) -> list[tuple[str, str]]:
 
 def _places(cases: Sequence[Case]) -> list[str]:
     is_swept = len({(case.cluster, case.gbps) for case in cases}) > len({case.cluster for case in cases})
-    candidates = (_cluster, _rate, _gpu, _ranks) if is_swept else (_cluster, _gpu, _ranks)
+    rates = {(case.cluster, case.gbps) for case in cases}
+    has_latencies = len({(case.cluster, case.gbps, case.latency_us) for case in cases}) > len(rates)
+    candidates = (metrics.network_name, *[_rate] * is_swept, *[_latency] * has_latencies, _gpu, _ranks)
     parts = [part for part in candidates if len({part(case) for case in cases}) > 1]
     return [", ".join(filter(None, (part(case) for part in parts))) for case in cases]
 
@@ -114,8 +116,8 @@ def _batch(case: Case) -> str:
     return f"batch {case.workload.batch:,}" if case.workload.batch else ""
 
 
-def _cluster(case: Case) -> str:
-    return case.cluster
+def _latency(case: Case) -> str:
+    return "" if case.latency_us is None else f"{case.latency_us:g}{NBSP}µs"
 
 
 def _rate(case: Case) -> str:
@@ -123,4 +125,4 @@ def _rate(case: Case) -> str:
 
 
 def _ranks(case: Case) -> str:
-    return str(plural(case.ranks, "rank")) if case.ranks else ""
+    return case.ranks_text if case.ranks else ""

@@ -80,7 +80,16 @@ def _launches(root: Node) -> tuple[Result, ...]:
 
 
 def _identity(case: Case) -> tuple[object, ...]:
-    return case.workload.title, case.strategy, case.compressor, case.ranks, case.sweep
+    return (
+        case.workload.title,
+        case.strategy,
+        case.compressor,
+        case.ranks,
+        case.cluster,
+        case.gbps,
+        case.latency_us,
+        case.sweep,
+    )
 
 
 def _merged(same: Sequence[Case], row: CaseRow) -> Case:

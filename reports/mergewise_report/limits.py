@@ -13,8 +13,8 @@ _MIN_MAGNITUDE = 1e-30  # What rounding leaves of a difference is larger than th
 # Differences and instants may lie below zero, some of them only by rounding. So do the waits of a sped-up link.
 _SIGNED = re.compile(
     r"\.(communication_cost|tax|observer|hidden|exposed|begin|end|saved)_ns$|\.labels_ns\."
-    r"|\.(hidden|compute_slowdown)$|change(\.(value|low|high))?$|\.slowed_link\.ns_per_byte$"
-    r"|\.with(out)?_slowdown$"
+    r"|\.(hidden|hidden_low|hidden_high|compute_slowdown)$|\.hidden_fractions\["
+    r"|(change|versus)(\.(value|low|high))?$|\.slowed_link\.ns_per_byte$|\.with(out)?_slowdown$"
 )
 # These are neither times nor sizes, or come from a line that may fit badly.
 _UNITLESS = re.compile(r"^seed$|\.saved_against_ddp\.|\.(gap|prediction_error)$|\.(fit|error)\.|^papers.*\.rows\[")

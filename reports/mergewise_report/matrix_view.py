@@ -76,7 +76,10 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
         for section in job.sections
         if section.ranking.compressor == compressor and section.ranking.rows
     ]
-    by_label = [{row.entry.label: row for row in reversed(section.timed) if row.entry} for _, section in own]
+    by_label = [
+        {row.entry.label if row.entry else row.case.row.label: row for row in reversed(section.with_times)}
+        for _, section in own
+    ]
     shown = own if len(own) <= MAX_JOBS else []
     scores = [score for score in result.verdict.scores if score.compressor == compressor]
     scores = [score for score in scores if score.comm_ratio is None or len(score.rankings) > 1]
@@ -203,8 +206,10 @@ def _score(score: Score, label: str) -> Cell:
 
 def job_cell(section: Section, row: Row | None) -> Cell:
     """Returns the change of a case against DDP's default, or else its step."""
-    if row is None or row.entry is None:
+    if row is None or row.step_ns is None:
         return Cell()
+    if row.entry is None:  # It has one rank, or is machine-bound.
+        return Cell(duration(row.step_ns).replace(NBSP, " "), is_unsure="machine_bound" in row.case.flags)
     if not row.case.fits:
         return Cell("too large")
     leads = row.entry.leads and not row.entry.noisy and section.ranking.outcome not in ("too_few_samples", "alone")

@@ -7,12 +7,12 @@ Medians and intervals come from the result file; they are recomputed only to che
 from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass, field
-from statistics import median
+from statistics import geometric_mean, median
 
 from mergewise_report.options import options_text as options_text
 from mergewise_report.result_types import Case
-from mergewise_report.step_parts import parts as parts, stands_for_several as stands_for_several
-from mergewise_report.units import duration, plural, ratio, size
+from mergewise_report.step_parts import parts as parts
+from mergewise_report.units import NBSP, duration, plural, ratio, size
 from mergewise_report.untimed import is_untimed
 from mergewise_report.verdict import Change, RankedCase, Ranking
 
@@ -37,14 +37,18 @@ class Row:
     simulated: bool = False
     entry: RankedCase | None = None  # its row of the verdict
     change: Change | None = None  # against DDP's default, as the verdict has it shown
+    in_launches: tuple[Case, ...] = ()  # the case in each of the pooled launches, if all of them timed it
 
     @property
     def step_ns(self) -> float | None:
-        return self.entry.step_ns if self.entry else time_of(self.case, self.simulated)
+        if self.entry:
+            return self.entry.step_ns
+        times = list(map(time_of, self.in_launches))
+        return geometric_mean(times) if times and all(times) else time_of(self.case, self.simulated)
 
     @property
     def interval(self) -> tuple[float, float] | None:
-        known = self.entry or (is_timed(self.case) and has_interval(self.case.summary) and self.case.summary)
+        known = self.entry or (not self.in_launches and is_timed(self.case) and has_interval(self.case.summary) and self.case.summary)
         return (known.low_ns, known.high_ns) if known and None not in (known.low_ns, known.high_ns) else None
 
     @property
@@ -62,6 +66,11 @@ class Section:
     rows: tuple[Row, ...]
     timed: tuple[Row, ...] = field(default=())  # those with a time, fastest first
     simulated: bool = False
+
+    @property
+    def with_times(self) -> list[Row]:
+        """It also has the rows without a place, such as those that are machine-bound on a named network."""
+        return [row for row in self.rows if row.step_ns is not None]
 
 
 def is_timed(case):
@@ -103,7 +112,18 @@ def stored_verdict(a: Case, b: Case) -> str:
 def job_of(case: Case) -> Hashable:
     """Returns what cases must share to be compared. Their compressors may differ."""
     work = case.workload
-    return work.title, work.batch, work.times, work.times_from, case.accelerator, case.cluster, case.gbps, case.ranks
+    network = case.cluster, case.gbps, case.latency_us
+    return work.title, work.batch, work.times, work.times_from, case.accelerator, *network, case.ranks
+
+
+def network_name(case: Case) -> str:
+    """Nobody may take the named network of a run for a real one."""
+    return f"modeled {case.cluster}" if case.cluster and case.running_ranks else case.cluster
+
+
+def rate_and_latency(case: Case) -> list[str]:
+    rate = [f"{case.gbps:.4g}{NBSP}Gbit/s"] if case.gbps else []
+    return rate + ([f"{case.latency_us:.4g}{NBSP}µs"] if case.latency_us is not None else [])
 
 
 def settings(result):
@@ -127,13 +147,15 @@ def title_of(first: Case, simulated: bool) -> str:
     title = first.workload.title
     if simulated and first.accelerator:
         title += f" on {first.accelerator}"
-    if simulated and first.cluster:
-        title += ", " + first.cluster
+    if first.cluster:
+        title += ", " + network_name(first)
     if first.workload.grad_dtype != "fp32":
         title += f", {first.workload.grad_dtype} gradients"
     if first.ranks is not None:
-        title += ", " + plural(first.ranks, "rank")
-    if simulated and first.gbps and not first.one_node:
+        title += ", " + first.ranks_text
+    if first.is_on_named_network and first.gbps and not first.one_node:
+        title += " at " + " and ".join(rate_and_latency(first))
+    elif simulated and first.gbps and not first.one_node:
         title += f" at {first.gbps:g}\u00a0Gbit/s"
     if first.compressor != "none":
         title += ", " + first.compressor
@@ -145,6 +167,11 @@ def _section(ranking, cases, result):
     named = {case.index: (case, name) for case, name in zip(cases, display_names(cases))}
     entries = [entry for entry in ranking.rows if entry.case in named]
     sharing = Counter(entry.place for entry in entries)
+
+    def in_launches(index):
+        same = tuple(launch.cases[index] for launch in result.launches)
+        return same if all(map(is_timed, same)) else ()
+
     ranked = tuple(
         Row(
             *named[entry.case],
@@ -155,11 +182,13 @@ def _section(ranking, cases, result):
             simulated=simulated,
             entry=entry,
             change=result.verdict.shown_change(ranking, entry),
+            in_launches=in_launches(entry.case),
         )
         for entry in entries
     )
     placed = {entry.case for entry in entries}
-    rest = [Row(case, name, simulated=simulated) for index, (case, name) in named.items() if index not in placed]
+    rest = [Row(case, name, simulated=simulated, in_launches=in_launches(index))
+            for index, (case, name) in named.items() if index not in placed]
     rest.sort(key=lambda row: ("ok", "partial", "failed", "skipped").index(row.case.status))
     # A single rank sends nothing, so its cases have times but no places.
     timed = ranked or tuple(row for row in rest if time_of(row.case, simulated) is not None)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from mergewise_report import doubts, metrics
 from mergewise_report.results import Case, Result
-from mergewise_report.units import NBSP, between, duration, join_words, plural, ratio
+from mergewise_report.units import NBSP, between, duration, join_words, ratio
 
 UNCHANGED = "unchanged"
 _VERDICTS = {
@@ -52,7 +52,7 @@ class Sweep:
     @property
     def sends(self) -> bool:
         """Whether real transfers took place. A single GPU only emulates them, which says nothing about a setting."""
-        return (self.settings[0].case.ranks or 1) > 1
+        return (self.settings[0].case.running_ranks or 1) > 1
 
     @property
     def lead(self) -> str:
@@ -88,7 +88,7 @@ def sweeps(result: Result) -> list[Sweep]:
                 if case is not first and (case.strategy, case.options) == (first.strategy, first.options)
             ]
             compressor = "" if first.compressor == "none" else f", {first.compressor}"
-            title = f"{first.workload.title}, batch {first.workload.batch}, {plural(first.ranks or 1, 'rank')}, {name}"
+            title = f"{first.workload.title}, batch {first.workload.batch}, {first.ranks_text}, {name}"
             if others:
                 found.append(Sweep(title + compressor, [_setting(case) for case in (first, *others)]))
     return found

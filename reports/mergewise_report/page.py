@@ -14,6 +14,8 @@ from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
+from mergewise_report.scaling_tables import scaling_jobs, scaling_tables
+from mergewise_report.scaling_view import ScalingView, scaling_view
 from mergewise_report.secret_variables import environment_without_secrets
 from mergewise_report.step_matrix import step_matrix
 
@@ -24,6 +26,7 @@ MOST_SIMULATED_SECTIONS = 24  # of more, only maps and curves are shown
 MOST_SIMULATED_SECTIONS_WITH_FIGURES = 4  # drawing them takes far longer than simulating does
 MOST_SETTINGS_WITH_TIMELINES = 24
 MOST_OPTION_SWEEPS = 8
+MOST_SCALING_TABLES = 9
 MOST_PANELS, MOST_SIMULATED_PANELS = 12, 4  # for each swept value
 _FIGURES = {
     "bars": (bars, canvas.WIDE),
@@ -113,6 +116,9 @@ class RunView:
     panels: dict = field(default_factory=dict)  # swept value -> (drawings, how many are left out)
     conditions: str = ""
     option_sweeps: list = field(default_factory=list)
+    scaling: ScalingView | None = None
+    scaling_tables: list = field(default_factory=list)
+    largest_job: list = field(default_factory=list)  # (title, Figure); only exported
 
 
 def build(results, most_sections=MOST_SECTIONS_WITH_FIGURES, errors=None):
@@ -163,6 +169,7 @@ def _run(whole, ident, left, errors, exported=False):
     matrices = list(zip(matrix_view.matrices(whole, settings, links), whole.verdict.headlines))
     named = set() if whole.verdict.clusters else {line.published for matrix, _ in matrices for line in matrix.lines}
     mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
+    curves, figures = list(job_sweeps(result, errors)), scaling_tables(result)
     return RunView(
         ident=ident,
         result=whole,
@@ -179,7 +186,7 @@ def _run(whole, ident, left, errors, exported=False):
         config=json.dumps(result.config, indent=2, ensure_ascii=False),
         compressors=_compressors(settings, ident) if exported and not result.simulated else [],
         groups=groups,
-        simulation=simulation.view(result, ident, errors, settings, exported) if result.simulated else None,
+        simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
         advice_headline=_headline(whole, advised) if result.cases else "",
         gains_most=next(iter(_by_saving(advised)), None),
@@ -190,7 +197,10 @@ def _run(whole, ident, left, errors, exported=False):
         matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)).lead == headline.lead else own)
                   for matrix, stored in matrices],
         launches=ranking_view.launches_note(whole),
-        panels=_panels(result, ident, exported),
+        panels=_panels(curves, result.simulated, ident, exported),
+        scaling=scaling_view(result, curves, ident),
+        scaling_tables=figures if exported or len(figures) <= MOST_SCALING_TABLES else [],
+        largest_job=_largest_job(result, ident) if exported else [],
         conditions=conditions.line(whole),
         phrases=strategy_descriptions.explained(result, named) if whole.verdict.has_several_jobs or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
@@ -241,23 +251,40 @@ def _one_of_each_model_first(names):
     return sorted(range(len(names)), key=turns.__getitem__)
 
 
-def _panels(result, ident, exported):
-    """A page has the changes where it can, and an export also the steps. A simulation has its own steps over ranks."""
+def _panels(sweeps, simulated, ident, exported):
+    """A page has the changes where it can, and its grid has the rest over the ranks. An export has every quantity."""
     by_axis = {}
-    for sweep in job_sweeps(result):
-        steps = None if result.simulated and sweep.steps.axis == "ranks" else sweep.steps
+    for sweep in sweeps:
         own = by_axis.setdefault(sweep.steps.axis, [])
-        number = own[-1][0] + 1 if own else 1
-        own += [(number, panel) for panel in ((sweep.changes, steps) if exported else [sweep.changes or steps]) if panel]
-    found, most = {}, None if exported else MOST_SIMULATED_PANELS if result.simulated else MOST_PANELS
+        shown = [sweep.changes or (None if sweep.steps.axis == "ranks" else sweep.steps)]
+        own += [(sweep.name, panel) for panel in
+                ((sweep.speedup, sweep.efficiency, sweep.changes, sweep.steps) if exported else shown) if panel]
+    found, most = {}, None if exported else MOST_SIMULATED_PANELS if simulated else MOST_PANELS
     for axis, panels in by_axis.items():
         kept = sorted(_one_of_each_model_first([panel.model for _, panel in panels])[:most])
-        drawings = [canvas.Drawing(sweep_panels, [panel], f"{ident}-{axis.replace('_', '-')}{number}-"
-                                   + ("changes" if panel.shows_change else "steps"), canvas.HALF)
-                    for number, panel in map(panels.__getitem__, kept)]
+        drawings = [canvas.Drawing(sweep_panels, panel, f"{ident}-{name}-{panel.quantity.value}", canvas.HALF)
+                    for name, panel in map(panels.__getitem__, kept)]
         if drawings:
             found[axis] = drawings, len(panels) - len(kept)
     return found
+
+
+def _largest_job(result, ident):
+    """The breakdown and the measured timeline on the most ranks, on the network where the strategies differ most."""
+    def difference(job):
+        steps = [[row.step_ns for row in section.timed] for section in job.sections if section.timed]
+        return max(units.ratio(max(own), min(own)) or 0 for own in steps)
+
+    job = max(scaling_jobs(result), key=lambda job: (job.cases[0].ranks, difference(job)), default=None)
+    if job is None:
+        return []
+    rows = [replace(row, name=strategy_descriptions.readable_name(row.name, row.case)
+                    + f", {row.case.compressor}" * (row.case.compressor != "none"))
+            for section in job.sections for row in section.timed[:MOST_ROWS_IN_A_FIGURE]]
+    figures = [Figure(canvas.Drawing(bars, rows, f"{ident}-breakdown", canvas.WIDE), bars.legend(rows), bars.is_cut(rows))]
+    if steps := advice_view.strategy_steps(job, strategy_descriptions.readable_name):
+        figures.append(Figure(canvas.Drawing(strategy_steps, steps, f"{ident}-timeline", canvas.WIDE), advised_step.legend(steps), False))
+    return [(metrics.title_of(replace(job.cases[0], compressor="none"), result.simulated), figure) for figure in figures]
 
 
 def _overview(settings, ident, result):
@@ -275,7 +302,7 @@ def _compressors(settings, ident):
     for number, job in enumerate((job for job in settings if len(job.sections) > 1), 1):
         rows = [replace(row, name=row.full_name) for section in job.sections for row in section.timed[:MOST_ROWS_IN_A_FIGURE]]
         case = rows[0].case
-        title = case.workload.title + (", " + units.plural(case.ranks, "rank") if case.ranks is not None else "")
+        title = metrics.title_of(replace(case, compressor="none"), False)
         drawing = canvas.Drawing(bars, rows, f"{ident}c{number}-bars", canvas.WIDE)
         found.append((title, Figure(drawing, bars.legend(rows), bars.is_cut(rows))))
     return found

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from statistics import median
 
-from mergewise_report import strategy_styles
-from mergewise_report.figures import canvas, paper_bars, scaling
+from mergewise_report import panels as curves
+from mergewise_report.figures import canvas, paper_bars, sweep_panels
 from mergewise_report.figures.paper_bars import Bars
 from mergewise_report.papers import Paper, Table
 
@@ -73,34 +73,27 @@ def _scaling(paper: Paper, ident: str) -> Iterator[PaperFigure]:
             gpus, compute, *times = numbers
             panel = found.setdefault((str(cluster), str(algorithm)), {})
             panel.setdefault(gpus, []).append([compute / time for time in times])
-    clusters, order, colours = (
-        list(dict.fromkeys(key[0] for key in found)),
-        [*_ALGORITHMS],
-        strategy_styles.of({name: name for name in _METHODS}),
-    )
+    clusters, order = list(dict.fromkeys(key[0] for key in found)), [*_ALGORITHMS]
     panels: list[Panel] = []
     for cluster, algorithm in sorted(found, key=lambda k: (clusters.index(k[0]), [*order, k[1]].index(k[1]))):
-        # The chart divides compute alone by a time, so a compute time of 1 draws the median efficiency.
-        *lines, optimal = (
-            tuple(
-                (int(gpus), 1 / median(model[index] for model in models))
-                for gpus, models in sorted(found[cluster, algorithm].items())
-                if gpus >= 1
+        steps = [(gpus, models) for gpus, models in sorted(found[cluster, algorithm].items()) if gpus >= 1]
+        lines = tuple(
+            curves.Curve(
+                name, strategy, tuple(curves.Point(gpus, median(one[at] for one in own)) for gpus, own in steps)
             )
-            for index in range(len(_METHODS) + 1)
+            for at, (strategy, name) in enumerate([*_METHODS.items(), ("", "optimal")])
         )
-        curves = tuple(scaling.Curve(name, colours[name], line, ()) for name, line in zip(_METHODS, lines, strict=True))
-        if len(dict(optimal)) > 1:
-            chart = scaling.Chart("efficiency", curves, optimal, dict.fromkeys(dict(optimal), 1.0), from_zero=True)
-            drawing = canvas.Drawing(scaling, chart, f"{ident}p{len(panels) + 1}", canvas.NARROW)
+        if len(steps) > 1:
+            chart = curves.Panel("", "", "ranks", curves.Quantity.EFFICIENCY, lines)
+            drawing = canvas.Drawing(sweep_panels, chart, f"{ident}p{len(panels) + 1}", canvas.NARROW)
             panels.append(Panel(f"{cluster}, {_ALGORITHMS.get(algorithm, algorithm)}", drawing))
     counts = sorted({int(gpus) for panel in found.values() for gpus in panel}) or [0]
     yield PaperFigure(
         f"Scaling efficiency from {counts[0]} to {counts[-1]} GPUs",
         "Compute alone / iteration time, as the median over the models. Every curve is our prediction, because we do "
         "not have the numbers behind the paper's curves. The panels differ in the cost of an all-reduce: the paper's "
-        "formulas stand next to the best algorithm that a link allows. wfbp is one all-reduce per tensor, single is "
-        "one bucket (SyncEASGD), and mg_wfbp is the paper's rule. The dotted line is the best contiguous buckets.",
+        "formulas stand next to the best algorithm that a link allows. WFBP is one all-reduce per tensor, SyncEASGD is "
+        "one bucket, and MG-WFBP is the paper's rule. The dotted line is the best contiguous buckets.",
         panels,
         columns=3,
     )

@@ -36,6 +36,7 @@ class Line:
     remark: str
     shade: str
     buckets: buckets.BucketRow | None
+    versus: str  # the change against --baseline
 
 
 @dataclass(frozen=True)
@@ -102,6 +103,7 @@ def ranking_view(sections: Sequence[Section], result: Result) -> RankingView:
             remark,
             shade_of(row.change),
             buckets.of_row(row, result) if row.case.plan and row.case.plan.groups else None,
+            f"{change_text(row.case.row.versus.value)} against {result.baseline}" if row.case.row.versus else "",
         )
 
     def bound(section: Section) -> Bound | None:
@@ -160,6 +162,7 @@ def _tags(row: Row, section: Section) -> list[str]:
         "the plan of DDP's default": case.index == section.ranking.baseline and not case.is_default,
         "does not fit into memory": not case.fits,
         "not ranked": not case.is_ranked,
+        "machine-bound, so not ranked": row.entry is None and "machine_bound" in case.flags,
         "unsure": bool(case.distrust) and metrics.is_timed(case),
     }
     return [tag for tag, applies in tags.items() if tag and applies]
@@ -186,7 +189,7 @@ def launches_note(result: Result) -> str:
     if not result.launches:
         return ""
     return (
-        f"The rankings, scores and curves pool {plural(len(result.launches), 'launch', 'launches')}, and their "
-        "intervals are those between the launches. The timelines, the advice, the samples, and the parts of the "
-        "bars are those of the first launch." + "".join(f" {note}" for note in result.notes)
+        f"The rankings, bars, scores and curves pool {plural(len(result.launches), 'launch', 'launches')}, and their "
+        "intervals are those between the launches. The timelines, the advice and the samples "
+        "are those of the first launch." + "".join(f" {note}" for note in result.notes)
     )

@@ -11,7 +11,7 @@ from mergewise_report.predicted_parts import PredictedParts
 from mergewise_report.rows import CaseRow
 from mergewise_report.spans import Span
 from mergewise_report.stored_labels import Communicator
-from mergewise_report.units import NBSP, rate
+from mergewise_report.units import NBSP, plural, rate
 from mergewise_report.verdict import Needs, Verdict
 
 DEFAULT_NAME = "DDP's default"
@@ -42,6 +42,7 @@ class Workload:
     slowed_link: SlowedLink | None = None
     link_gbps: float | None = None  # The rate of its link with any waits, if it was measured at a ratio.
     link_latency_ns: float | None = None  # and the latency
+    accumulation: int | None = None  # the micro-batches of a step
 
     @property
     def link_rate_text(self) -> str:
@@ -83,6 +84,7 @@ class Breakdown:
     hidden_ns: float | None
     observer_ns: float | None
     clock_error_ns: float | None = None
+    hidden_fractions: tuple[float, ...] = ()  # the hidden share of each recorded step
 
 
 @dataclass(frozen=True)
@@ -126,7 +128,7 @@ class Case:
     strategy: str
     options: dict[str, Any]
     compressor: str
-    ranks: int | None
+    ranks: int | None  # the size of the job
     status: str
     reason: str
     verified: bool
@@ -180,6 +182,7 @@ class Case:
     compression_ns: float | None = None  # A simulation predicts this time for compression.
     bound_ns: float | None = None  # No plan of these messages is predicted to be faster.
     gathered_dtype: str = ""  # Its plan gathers shards in this type, so the bound does not hold for it.
+    running_ranks: int | None = None  # These processes ran, and stood for `ranks`. A simulation has none.
     # These two only serve to make the row of an older result.
     updates_by_bucket: bool = False
     tuned: dict[str, Any] = field(default_factory=dict)
@@ -200,6 +203,20 @@ class Case:
     @property
     def full_name(self) -> str:
         return self.name if self.compressor == "none" else f"{self.name} with {self.compressor}"
+
+    @property
+    def is_on_named_network(self) -> bool:
+        """Whether its collectives were held to the times of a described network, or it predicts such a case."""
+        return "link_emulated" in self.flags and bool(self.cluster)
+
+    @property
+    def has_stand_ins(self) -> bool:
+        """Whether fewer processes ran than the job has ranks."""
+        return bool(self.running_ranks and self.ranks and self.running_ranks < self.ranks)
+
+    @property
+    def ranks_text(self) -> str:
+        return f"{plural(self.ranks or 1, 'rank')}" + f" ({self.running_ranks} running)" * self.has_stand_ins
 
     @property
     def is_plain(self) -> bool:
@@ -289,6 +306,8 @@ class Result:
     facts: dict[str, Any] = field(default_factory=dict)  # They say what was measured; see facts.py.
     launches: tuple["Result", ...] = ()  # A pooled result has them. Its cases are those of the first.
     notes: tuple[str, ...] = ()  # They say what the pooling left out, and what the launches fitted differently.
+    baseline: str = ""  # The strategy that --baseline names.
+    lacks_scaling: bool = False  # It stores no efficiency, and the binary could not be asked.
 
     @property
     def has_given_times(self) -> bool:

@@ -45,7 +45,7 @@ def unranked_from(root: Node, profiles=None) -> Result:
     schema = root["schema"]
     if schema.value != SCHEMA:
         schema.fail(f'is {schema.value!r}, but this program reads only "{SCHEMA}"')
-    cases = tuple(completed_case(_case(n), n) for n in root["cases"].items())
+    cases = tuple(completed_case(_case(n), n, root["simulated"].flag()) for n in root["cases"].items())
     return Result(
         file=root.file,
         name=root["name"].text("unnamed") or "unnamed",
@@ -116,6 +116,7 @@ def _case(node):
         options=node["options"].as_given(),
         compressor=compressor,
         ranks=node["ranks"].whole(),
+        running_ranks=node.get("running_ranks").whole(),
         status=status.value,
         reason=node["reason"].text(),
         verified=node["verified"].flag(),
@@ -209,6 +210,7 @@ def _workload(case):
         slowed_link=_slowed_link(node.get("slowed_link")),
         link_gbps=gbps,
         link_latency_ns=latency_ns,
+        accumulation=node.get("accumulation").whole(),
     )
 
 
@@ -279,6 +281,7 @@ def _breakdown(node):
         hidden_ns=hidden,
         observer_ns=node["observer_ns"].number(),
         clock_error_ns=node.get("clock_error_ns").number(),  # younger than the schema
+        hidden_fractions=_numbers(node.get("hidden_fractions")),
     )
 
 

@@ -14,6 +14,28 @@ from mergewise_report.verdict import Name, Needs, one_of
 STATUSES = ("ok", "partial", "skipped", "failed")  # Each is worse than the one before.
 _NOTABLE_SLOWDOWN = 0.02
 _LEAST_PRINTED_SHARE = 0.005
+# Maps each estimate of a row to the columns of its value and its ends, in our CSV files and in the binary's.
+ESTIMATE_COLUMNS = {
+    name: (f"{name}{unit}", f"{name}_low{unit}", f"{name}_high{unit}")
+    for name, unit in (("efficiency", "_fraction"), ("speedup", ""), ("samples_per_s", ""), ("versus", "_fraction"))
+}
+
+
+@dataclass(frozen=True)
+class Estimate:
+    """A prediction has no ends of a 95 % interval. A case that is `machine_bound` has only the lower one."""
+
+    value: float | None
+    low: float | None
+    high: float | None
+
+    @property
+    def shown(self) -> float | None:
+        return self.low if self.value is None else self.value
+
+    @property
+    def interval(self) -> tuple[float, float] | None:
+        return None if self.low is None or self.high is None else (self.low, self.high)
 
 
 @dataclass(frozen=True)
@@ -30,6 +52,9 @@ class CaseRow:
     distrust: tuple[str, ...] = ()
     needs: Needs | None = None  # A case without a plan has none.
     hidden: float | None = None
+    hidden_low: float | None = None
+    hidden_high: float | None = None
+    hidden_uncertain: bool = False
     link_slowed_by: float | None = None
     time_scale: float | None = None
     missed_ratio: float | None = None  # Its job had this ratio, which is over a tenth off the requested one.
@@ -39,6 +64,21 @@ class CaseRow:
     default_density: float | None = None  # The compressor's label does not show it.
     compute_alone_ns: float | None = None
     comm_ratio: float | None = None
+    efficiency: Estimate | None = None  # the step of one rank divided by this step
+    speedup: Estimate | None = None
+    samples_per_s: Estimate | None = None
+    versus: Estimate | None = None  # The change against Result.baseline, which no file stores.
+
+    @property
+    def hidden_mark(self) -> str:
+        """It follows a hidden share that is uncertain. Older rows have only the flag."""
+        return "?" * (self.hidden is not None and (self.hidden_uncertain or "untypical_timeline" in self.flags))
+
+    @property
+    def hidden_range(self) -> str:
+        if self.hidden_low is None or self.hidden_high is None:
+            return ""
+        return f"{100 * self.hidden_low:.0f} to {100 * self.hidden_high:.0f}{NBSP}%"
 
     @property
     def switches_text(self) -> str:

@@ -66,6 +66,8 @@ def _link(result: Result) -> str:
         return "predicted link"
     if not isinstance(link, dict):
         return "real link"
+    if "a_us" not in link:
+        return "modeled networks"
     return f"emulated link of {typed(link.get('a_us'))} µs and {typed(link.get('gbps'))} Gbit/s"
 
 
@@ -96,6 +98,7 @@ def _facts(result: Result) -> dict[str, str]:
         "cluster": listing([case.cluster for case in cases]),
         "stated rate": listing([case.gbps and f"{case.gbps:g}" for case in cases], "{} Gbit/s"),
         "ranks": listing([case.ranks for case in cases], "{} ranks"),
+        "running": listing([case.has_stand_ins and case.running_ranks for case in cases], "{} running"),
         "NCCL": listing([case.communicator.nccl_version for case in cases], "NCCL {}"),
         "network": listing(facts.get("nccl_network")),
         "link": _link(result),

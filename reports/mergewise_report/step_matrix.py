@@ -123,11 +123,13 @@ def _cell(section: Section | None, row: Row | None) -> Cell:
     if section is None or row is None:
         return Cell()
     stored = row.case.row
-    if row.entry is None:
+    if row.step_ns is None:
         return Cell() if stored.status == "ok" else Cell(stored.status, tip=stored.reason)
-    hidden = "" if stored.hidden is None else f"{100 * stored.hidden:.0f}{NBSP}%"
+    hidden = "" if stored.hidden is None else f"{100 * stored.hidden:.0f}{NBSP}%{stored.hidden_mark}"
+    cell = job_cell(section, row)
     return replace(
-        job_cell(section, row),
+        cell,
+        tip="\n".join(filter(None, (cell.tip, stored.hidden_range and f"hidden: {stored.hidden_range}"))),
         text=duration(row.step_ns, 4, ("ms", 1e6)),
         beside=hidden,
         remark=slowdown_remark(stored.hidden, stored.compute_slowdown),

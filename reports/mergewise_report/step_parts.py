@@ -17,11 +17,7 @@ class Parts:
     exposed_ns: float = 0
     other_ns: float = 0
     known: bool = False  # Without a timeline, nothing tells the exposed communication from `other_ns`.
-    synthetic: bool = False  # One GPU stood for several, so the slowdown is that of an emulated link.
-
-
-def stands_for_several(case: Case) -> bool:
-    return case.link is not None and (case.link.ranks or 0) > (case.ranks or 1)
+    synthetic: bool = False  # The processes stood for more ranks, so the slowdown is that of an emulated link.
 
 
 def parts(case: Case, simulated: bool = False) -> Parts:
@@ -48,4 +44,4 @@ def parts(case: Case, simulated: bool = False) -> Parts:
     else:
         compute = take(case.compute_alone_ns)
         return Parts(compute, other_ns=rest)
-    return Parts(compute, tax, packing, exposed, rest, True, stands_for_several(case))
+    return Parts(compute, tax, packing, exposed, rest, True, case.has_stand_ins)

@@ -6,6 +6,17 @@ from collections.abc import Collection
 from mergewise_report.results import Case, Result
 
 _PUBLISHED = {"wfbp": "WFBP", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp", "dear": "DeAR"}
+_READABLE = _PUBLISHED | {
+    "single": "one bucket",
+    "ddp": "DDP",
+    "horovod": "Horovod",
+    "bytescheduler": "ByteScheduler",
+    "deferred_gather": "deferred gather",
+    "megatron": "Megatron-LM",
+    "deepspeed": "DeepSpeed",
+    "xla": "XLA",
+    "fsdp": "FSDP",
+}
 DESCRIPTIONS = {
     "wfbp": "one collective per tensor, no bucketing",
     "single": "one bucket, sent after the backward pass",
@@ -46,6 +57,16 @@ def phrase(case: Case, result: Result) -> str:
 def published_name(case: Case) -> str:
     """Returns the name under which the case's strategy was published, or ""."""
     return "" if case.row.replaces_built_in else _PUBLISHED.get(case.strategy, "")
+
+
+def readable(name: str) -> str:
+    """Returns a name that begins with a strategy's id as a paper would print it."""
+    strategy, space, options = name.partition(" ")
+    return _READABLE.get(strategy, strategy) + space + options
+
+
+def readable_name(name: str, case: Case) -> str:
+    return name if case.row.replaces_built_in else readable(name)
 
 
 def of_case(case: Case, result: Result) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Assigns each strategy a colour, which is the same in all reports."""
+"""Assigns each strategy a colour and a marker, which are the same in all reports."""
 
 import zlib
 from collections.abc import Mapping
@@ -29,6 +29,13 @@ KNOWN = (
     "priority",
     "deferred_gather",
 )
+# In the order of KNOWN. Each can be filled, half filled and hollow.
+_MARKERS = "vsohD<>^*Xp8dHP"
+
+
+def marker(index: int) -> str:
+    """Takes a colour index. A marker tells the strategies apart in a print without colours."""
+    return _MARKERS[index % len(_MARKERS)]
 
 
 def of(strategies: Mapping[str, str]) -> dict[str, int]:

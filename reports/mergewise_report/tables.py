@@ -31,6 +31,7 @@ class RankingRow:
     interval: str
     cost: str
     hidden: str
+    hidden_range: str
     predicted: str
     error: str
     error_is_large: bool
@@ -67,7 +68,8 @@ def _ranking_row(row, unit, common, section):
         median=in_unit(summary.median_ns if summary else None, unit),
         interval=_interval(summary, unit) if known else DASH,
         cost=in_unit(_cost(case, summary, simulated), unit),
-        hidden=percent(case.row.hidden) + slowdown_remark(case.row.hidden, case.row.compute_slowdown),
+        hidden=percent(case.row.hidden) + case.row.hidden_mark + slowdown_remark(case.row.hidden, case.row.compute_slowdown),
+        hidden_range=case.row.hidden_range,
         predicted=in_unit(case.predicted_ns, unit),
         error=percent(error, signed=True),
         error_is_large=error is not None and abs(error) > metrics.PREDICTION_BAND,

@@ -4,7 +4,7 @@
 from dataclasses import dataclass
 
 from mergewise_report import compression, doubts, gpu, metrics, slow_hosts, untimed
-from mergewise_report.results import Result
+from mergewise_report.results import Case, Result
 from mergewise_report.units import duration, join_words, number, percent, plural
 from mergewise_report.verdict import Needs
 
@@ -137,7 +137,7 @@ def scope(compressor):
 
 
 def observation(section):
-    """What the pass that recorded the spans cost, and how well it knows clocks; "" if not known."""
+    """What recording the spans cost, and how well it knows clocks; "" if not known."""
     splits = [r.case.breakdown for r in section.timed if r.case.breakdown]
     observers = [abs(s.observer_ns) for s in splits if s.observer_ns is not None]
     errors = [s.clock_error_ns for s in splits if s.clock_error_ns is not None]
@@ -235,9 +235,23 @@ def _excess_banners(result: Result) -> list[Banner]:
     ]
 
 
+def _network_banner(cases: list[Case]) -> Banner:
+    networks = dict.fromkeys(", ".join([case.cluster, *metrics.rate_and_latency(case)]) for case in cases)
+    return Banner(
+        "caution",
+        "Modeled networks, not measured ones.",
+        f"Each collective ran among the running processes, and ended no sooner than it would on: {'; '.join(networks)}. "
+        "The predictions use the same model, so their agreement says nothing about a real network."
+        + " A process decodes only the messages that it really gets, and no further rank is late."
+        * any(case.has_stand_ins for case in cases),
+    )
+
+
 def _link_banner(result):
+    if named := [c for c in result.cases if c.is_on_named_network]:
+        return [] if result.simulated else [_network_banner(named)]
     links = [c.link for c in result.cases if c.link is not None]
-    alone = {c.link.ranks for c in result.cases if metrics.stands_for_several(c)}
+    alone = {c.ranks for c in result.cases if c.has_stand_ins}
     if not links and not any("link_emulated" in c.flags for c in result.cases):
         return []
     settings = []
@@ -357,6 +371,8 @@ def _flag_banners(result):
     }
     found = []
     ran = [c for c in result.cases if c.status != "skipped"]
+    if any((c.ranks or 1) > 1 and c.row.efficiency for c in ran):
+        del texts["one_rank"]  # It is the base of the efficiency.
     for flag, (title, text) in texts.items():
         count = sum(flag in c.flags for c in ran)
         if count:

@@ -144,7 +144,8 @@ def test_what_does_not_fit_looks_different_and_only_the_flag_says_so(read: Read,
     assert [text.get_text() for text in drawn.texts].count("too large") == 1
     assert view.overview.renditions.data.blocks[0].rows["dense§"]["DDP's default"][0] == "§"
     (field,) = view.simulation.fields
-    assert [curve.too_large for curve in field.charts[0].figures[0][1].data.curves] == [(2, 4), ()]
+    curves = view.scaling.grids[0].panels[0].curves
+    assert [[point.x for point in curve.points if not point.fits] for curve in curves] == [[], [2, 4]]
     assert "do not fit" in field.maps[0].winners.signs
 
 

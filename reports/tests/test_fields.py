@@ -79,7 +79,7 @@ def test_a_simulation_by_an_older_program_is_a_field_without_a_network(read):
 def test_the_optimal_strategy_may_lead(field_of):
     one = field_of({(1, 2): {"optimal": 90, "wfbp": 110, "single": 100}})
     (cell,) = (cell for _, _, cell in one.of("none"))
-    assert list(cell.times) == ["optimal", "single", "wfbp"] and cell.optimal_ns == 90e6
+    assert list(cell.times) == ["optimal", "single", "wfbp"]
     assert cell.leaders == ("optimal",)
 
 

@@ -5,9 +5,11 @@ from xml.etree import ElementTree
 
 import pytest
 from matplotlib.figure import Figure
+from matplotlib.markers import CARETUP
 
 from mergewise_report import metrics
-from mergewise_report.figures import bars, canvas, fit, labels, prediction, samples, scaling, timeline
+from mergewise_report.figures import bars, canvas, fit, labels, prediction, samples, scaling, sweep_panels, timeline
+from mergewise_report.panels import Curve, Panel, Point, Quantity
 
 pytestmark = pytest.mark.gated
 
@@ -201,49 +203,55 @@ def test_a_transfer_of_int8_is_drawn_as_its_rounds(read, document):
     assert all(colours())
 
 
-def curve(name, times, colour=0, band=()):
-    points = tuple((2 ** (i + 1), ns) for i, ns in enumerate(times))
-    return scaling.Curve(name, colour, points, band)
+def curve(name, values, spread=0):
+    return Curve(name, name, tuple(Point(2 ** (i + 1), y, band=(y - spread, y + spread) if spread else None) for i, y in enumerate(values)))
 
 
-def chart(*curves, kind="time", bound=(), alone=None):
-    return scaling.Chart(kind, curves, bound, alone or {2: 90e6, 4: 90e6, 8: 90e6})
+def chart(*curves, quantity=Quantity.STEP):
+    return Panel("model", "model", "ranks", quantity, curves)
 
 
-@pytest.mark.parametrize("kind", ["time", "efficiency"])
+@pytest.mark.parametrize("quantity", Quantity)
 @pytest.mark.parametrize("size", [canvas.HALF, canvas.NARROW])
-def test_scaling_curves_are_well_formed_and_follow_the_theme(kind, size):
-    band = ((2, 90e6, 120e6), (4, 90e6, 130e6), (8, 100e6, 150e6))
-    one = curve("wfbp", (100e6, 110e6, 120e6), band=band)
-    data = chart(one, curve("ddp", (99e6, 100e6, 101e6), 1), kind=kind, bound=((2, 9e7), (8, 9e7)))
-    svg = drawn(scaling, data, size)
+def test_curves_are_well_formed_and_follow_the_theme(quantity, size):
+    ideal = Curve("ideal", "", (Point(2, 1), Point(8, 1)))
+    data = chart(curve("wfbp", (0.9, 0.8, 0.5), 0.1), curve("single", (0.9, 0.85, 0.7)), ideal, quantity=quantity)
+    svg = drawn(sweep_panels, data, size)
     assert ElementTree.fromstring(svg).get("role") == "img"
-    assert "var(--s0)" in svg and "var(--s1)" in svg and "optimal" in svg
+    assert "var(--s0)" in svg and "var(--s1)" in svg and ">ideal<" in svg
     assert not re.search(r"#[0-9a-f]{6}", svg)
-    assert svg == drawn(scaling, data, size)
-    assert "wfbp" in scaling.describe(data) and "ddp" in scaling.describe(data)
+    assert svg == drawn(sweep_panels, data, size)
+    assert "wfbp" in sweep_panels.describe(data) and "single" in sweep_panels.describe(data)
 
 
 def test_a_band_is_drawn_only_where_the_error_is_known():
-    band = ((2, 90e6, 120e6), (4, 90e6, 130e6), (8, 100e6, 150e6))
     times = (100e6, 110e6, 120e6)
-    assert "opacity" in drawn(scaling, chart(curve("wfbp", times, band=band)), canvas.HALF)
-    assert "opacity" not in drawn(scaling, chart(curve("wfbp", times)), canvas.HALF)
+    assert "opacity" in drawn(sweep_panels, chart(curve("wfbp", times, 20e6)), canvas.HALF)
+    assert "opacity" not in drawn(sweep_panels, chart(curve("wfbp", times)), canvas.HALF)
 
 
-def test_efficiency_is_the_iteration_of_one_rank_over_that_of_all():
-    data = chart(curve("wfbp", (100e6, 180e6)), kind="efficiency", alone={2: 90e6, 4: 90e6})
-    found = scaling.points(data, data.curves[0].points)
-    assert found == [(2, pytest.approx(0.9)), (4, pytest.approx(0.5))]
+@pytest.mark.parametrize("quantity", Quantity)
+def test_a_whisker_is_whole_or_has_an_arrowhead(quantity):
+    panel = chart(Curve("wfbp", "wfbp", (Point(2, 0.9, (0.2, 30)), Point(4, 0.8))), quantity=quantity)
+    ax = sweep_panels.draw(panel, canvas.HALF).axes[0]
+    (whisker,) = [line.get_ydata() for line in ax.lines if list(line.get_xdata()) == [2, 2]]
+    low, high = (end - (quantity is Quantity.CHANGE) for end in whisker)
+    is_cut = quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP)
+    assert low == pytest.approx(0.2) and (high < 30) == is_cut
+    assert ax.get_ylim()[0] <= whisker[0] and whisker[1] <= ax.get_ylim()[1]
+    assert any(line.get_marker() == CARETUP for line in ax.lines) == is_cut
+    assert ("An arrowhead continues beyond the axis." in sweep_panels.signs(panel)) == is_cut
 
 
-def test_without_the_compute_time_there_is_no_efficiency_to_draw():
-    data = scaling.Chart("efficiency", (curve("wfbp", (100e6, 180e6)),), (), {})
-    assert scaling.drawable(data) is None
-
-
-def test_one_number_of_ranks_is_no_curve():
-    assert scaling.drawable(chart(curve("wfbp", (100e6,)))) is None
+def test_points_that_ran_were_stood_for_or_were_machine_bound_look_different():
+    points = (Point(2, 0.9), Point(4, 0.8, stand_ins=2), Point(8, 0.7, is_machine_bound=True, stand_ins=2))
+    panel = chart(Curve("wfbp", "wfbp", points), curve("ddp", (0.5, 0.4)), quantity=Quantity.EFFICIENCY)
+    marks = [line for line in sweep_panels.draw(panel, canvas.HALF).axes[0].lines if line.get_linestyle() == "None"]
+    looks = [(line.get_marker(), line.get_fillstyle(), line.get_markerfacecolor()) for line in marks]
+    own, ground = canvas.series(0), canvas.ink("panel")
+    assert looks == [("o", "full", canvas.series(2)), ("v", "full", own), ("v", "left", own), ("v", "full", ground)]
+    assert sweep_panels.signs(panel) == [
+        "Half filled: 2 processes stood for the ranks.", "Hollow: machine-bound, so a lower bound."]
 
 
 @pytest.mark.parametrize(
@@ -270,10 +278,3 @@ def test_ticks_of_a_logarithmic_axis_enclose_the_values_and_are_few(low, high):
 def test_ticks_of_a_linear_axis_enclose_the_values_and_are_few(low, high):
     ticks = scaling.linear_ticks(low, high)
     assert ticks[0] <= low and ticks[-1] >= high and 2 <= len(ticks) <= 8
-
-
-def test_even_steps_of_efficiency_have_even_labels():
-    curve = scaling.Curve("wfbp", 0, ((2, 100), (4, 112)), ())
-    figure = scaling.draw(scaling.Chart("efficiency", (curve,), (), {2: 100, 4: 100}), canvas.HALF)
-    said = [label.get_text().split()[0] for label in figure.axes[0].get_yticklabels()]
-    assert said == ["87.5", "90", "92.5", "95", "97.5", "100"]

@@ -7,8 +7,9 @@ import math
 from statistics import stdev
 
 import pytest
-from mergewise_report import cli
-from mergewise_report.figures import canvas
+from mergewise_report import cli, launches, metrics
+from mergewise_report.document import read
+from mergewise_report.figures import bars, canvas
 from sample_advice import advised
 from test_page import words_of
 from test_rankings import case, document_of
@@ -63,6 +64,13 @@ def test_the_tables_have_the_interval_between_the_launches_and_every_sample(dire
         1e6 * ms for steps in STEPS for ms in steps
     ]
     assert len({row["file"] for row in rows(directory / "export/samples.csv")}) == 3
+
+
+def test_every_bar_has_the_same_compute_although_the_launches_differ(directory):
+    (section,) = metrics.sections(launches.result_or_launches(read(directory / "launches.json")))
+    for row in section.timed:
+        parts = dict(bars.parts(row))
+        assert (parts["compute"], sum(parts.values())) == pytest.approx((50e6, row.step_ns))
 
 
 def test_a_paper_gets_one_figure_of_the_pooled_steps(directory, capsys):

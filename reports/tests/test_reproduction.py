@@ -8,7 +8,6 @@ import pytest
 
 from mergewise_report import cli, paper_figures, reproduction
 from mergewise_report.document import Node, ResultError, read
-from mergewise_report.figures import scaling
 
 SAMPLE = {
     "schema": "mergewise/reproduction/1",
@@ -163,8 +162,9 @@ def figure_of(table):
 def test_the_scaling_figure_has_the_median_efficiency_of_the_models():
     rows = [["e", "ring", gpus, 100, wfbp * gpus, 200, 125, 100] for gpus in (4, 2048) for wfbp in (50, 100, 400)]
     (chart,) = figure_of(table_of("cluster,algorithm,GPUs,compute,WFBP,SyncEASGD,MG-WFBP,optimal", *rows))
-    assert {curve.name: dict(scaling.points(chart, curve.points)) for curve in chart.curves} == {
-        "wfbp": {4: 0.25, 2048: 1 / 2048}, "single": {4: 0.5, 2048: 0.5}, "mg_wfbp": {4: 0.8, 2048: 0.8}}
+    assert {curve.name: {point.x: point.y for point in curve.points} for curve in chart.curves} == {
+        "WFBP": {4: 0.25, 2048: 1 / 2048}, "SyncEASGD": {4: 0.5, 2048: 0.5}, "MG-WFBP": {4: 0.8, 2048: 0.8},
+        "optimal": {4: 1, 2048: 1}}
 
 
 def test_bars_put_our_numbers_next_to_theirs():

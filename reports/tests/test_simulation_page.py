@@ -97,7 +97,7 @@ def test_errors_of_measured_results_become_bands(read, small):
     measured = read(sample_results.make_result(link=None, bias=0.05))
     text = page.build([read(small)], errors=errors_of([measured]))
     assert "opacity" in text
-    assert "Shaded bands: wfbp, dear. The bands are the prediction errors of 5 measured cases" in words_of(text)
+    assert "Shaded bands: DeAR, WFBP. The bands are the prediction errors of 5 measured cases" in words_of(text)
     assert "Prediction errors of the measured results" in words_of(text)
 
 

@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 import sample_results
 import sample_simulation
-from mergewise_report import cli, page, simulation
+from mergewise_report import cli, page
 from mergewise_report.export import directory
 from mergewise_report.export.figure_export import render_file
 from mergewise_report.export.standalone_figures import standalone_figures
@@ -73,8 +73,6 @@ def test_a_figure_stands_alone_within_the_folder(export, one_figure, capsys):
 def test_every_figure_of_the_page_has_a_file(read, monkeypatch, make):
     result = read(advised(make()))
     found = standalone_figures(page.run_view(result, "r1"))
-    # An export has the curves of all networks.
-    monkeypatch.setattr(simulation, "MOST_NETWORKS_WITH_CURVES", 100)
     drawn = set()
     monkeypatch.setattr(canvas, "renditions", lambda *arguments: drawn.add(arguments[2]) or [])
     made = page.build([result])

@@ -2,14 +2,14 @@
 """Tests that a strategy has the same colour in all reports."""
 
 import sample_simulation
-from mergewise_report import simulation, strategy_styles
+from mergewise_report import strategy_styles
 from mergewise_report.figures import canvas
+from mergewise_report.job_sweeps import job_sweeps
 
 
 def legend_of(read, strategies):
     document = sample_simulation.make_simulation(places=(("a", 1.0), ("b", 9.0)), ranks=(2, 4), strategies=strategies)
-    _, drawing = simulation.view(read(document), "r1").fields[0].charts[0].figures[0]
-    return {curve.name: f"s{curve.colour}" for curve in drawing.data.curves}
+    return strategy_styles.of({curve.name: curve.strategy for curve in next(job_sweeps(read(document))).steps.curves})
 
 
 def test_a_colour_does_not_depend_on_the_other_strategies(read):

@@ -37,17 +37,26 @@ def test_a_value_that_differs_between_jobs_has_a_named_curve_for_each_strategy(r
         "DDP's default": [(2, 0), (4, 0)],
         "all-reduce bound": [(2, -0.6), (4, -0.6)],
     }
-    drawn = {text.get_text() for text in sweep_panels.draw([sweep.changes], canvas.HALF).axes[0].texts}
+    drawn = {text.get_text() for text in sweep_panels.draw(sweep.changes, canvas.HALF).axes[0].texts}
     assert drawn >= {"tuned", "DDP's default", "all-reduce bound", "resnet50"}
     assert f"The strategies by {axis}" in undrawn(swept(axis))
     for_paper = standalone_figures(page.run_view(result, "r1"), True)
     kinds = {figure.drawing.ident.rpartition("-")[2] for figure in for_paper}
-    assert kinds >= ({"changes", "time", "efficiency"} if axis == "ranks" else {"changes", "steps"})
+    assert kinds >= {"changes", "steps"}
 
 
 def test_without_the_default_the_curves_are_steps(read):
     (sweep,) = job_sweeps(read(swept("batch", ("wfbp", "tuned"))))
     assert sweep.changes is None and [point.y for point in sweep.steps.curves[0].points] == [80e6, 60e6]
+
+
+def test_one_number_of_ranks_is_no_curve(read):
+    assert list(job_sweeps(read(document_of(case("ddp", 100), case("wfbp", 90))))) == []
+
+
+def test_jobs_with_a_ratio_have_no_curve_by_ranks(read):
+    cases = [case("ddp", 100, ranks=ranks, **SWEPT["comm_ratio"](ratio)) for ranks in (2, 4) for ratio in (1, 2)]
+    assert [sweep.steps.axis for sweep in job_sweeps(read(document_of(*cases)))] == ["comm_ratio"] * 2
 
 
 def test_two_clusters_are_no_sweep(read):

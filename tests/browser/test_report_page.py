@@ -222,11 +222,11 @@ def test_the_button_copies_the_lines_to_paste(browser, pages, has_clipboard):
     assert (said["result"]["value"], browser.evaluate("board.readText()")) == ("Copied", CODE)
 
 
-def test_a_chart_has_six_lines_until_the_reader_adds_one(browser, pages):
+def test_a_chart_has_five_strategies_until_the_reader_adds_one(browser, pages):
     lines = """[...document.querySelector('[data-extras] .wide svg').querySelectorAll('path')]
-      .filter(e => parseFloat(e.style.strokeWidth) >= 1.5 && e.getBoundingClientRect().width > 100).length"""
+      .filter(e => parseFloat(e.style.strokeWidth) >= 1.5 && !e.style.strokeDasharray && e.getBoundingClientRect().width > 100).length"""
     browser.open(pages["small"], 1280)
-    for expected in (6, 7, 6):
+    for expected in (5, 6, 5):
         assert browser.evaluate(lines) == expected
         browser.evaluate("document.querySelector('.extras input').click()")
 

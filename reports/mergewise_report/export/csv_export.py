@@ -10,7 +10,7 @@ from typing import Any
 
 from mergewise_report import metrics, untimed
 from mergewise_report.results import Case, Result
-from mergewise_report.rows import options_text, typed
+from mergewise_report.rows import ESTIMATE_COLUMNS, options_text, typed
 from mergewise_report.sent_bytes import all_reduce_bytes
 from mergewise_report.verdict import CAUSES, Change, Needs, Verdict
 
@@ -93,6 +93,10 @@ _VERDICT_COLUMNS = (
     "swept",
     "compute_slowdown_fraction",
     "beyond_label",
+    "hidden_low_fraction",
+    "hidden_high_fraction",
+    "running_ranks",
+    *(column for columns in ESTIMATE_COLUMNS.values() for column in columns),
 )
 _SCORE_COLUMNS = (
     "file",
@@ -133,6 +137,9 @@ def cases(results: Sequence[Result]) -> str:
     rows = []
     for result in results:
         ranked = _ranked(result.verdict)
+        for row in (row for section in metrics.sections(result) for row in section.with_times):
+            if row.case.ranks == 1 or "machine_bound" in row.case.flags:  # These may have no place.
+                ranked[row.case.index]["step_ns"] = row.step_ns
         for identity, case in _identified([result]):
             times = (_simulated if result.simulated else _measured)(case)
             if result.launches and times:
@@ -161,6 +168,7 @@ def samples(results: Sequence[Result]) -> str:
             "requested_comm_ratio",
             "link_slowed_by",
             "time_scale",
+            "running_ranks",
         ),
         rows,
         results,
@@ -238,6 +246,7 @@ def _pooled(ranked: Row, in_launches: Sequence[Case]) -> Row:
 def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
     for result in results:
         for index, case in enumerate(result.cases):
+            link = None if case.is_on_named_network else case.link  # It would describe the all-reduce there.
             yield (
                 {
                     "file": result.file,
@@ -247,12 +256,13 @@ def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
                     "workload": case.workload.name,
                     "batch": case.workload.batch,
                     "label": case.row.label,
-                    "network_gbps": case.link.gbps if case.link else case.gbps,
+                    "network_gbps": link.gbps if link else case.gbps,
                     "flags": " ".join(case.flags),
-                    "network_latency_us": case.link.a_us if case.link else case.latency_us,
+                    "network_latency_us": link.a_us if link else case.latency_us,
                     "requested_comm_ratio": case.workload.requested_comm_ratio,
                     "options": json.dumps(case.options, ensure_ascii=False),
                     **_take(case, "accelerator", "cluster", "ranks", "compressor", "strategy", "sweep", "status"),
+                    "running_ranks": case.running_ranks,
                     **_take(case.row, "link_slowed_by", "time_scale"),
                     "swept values": case.row.swept,
                 },
@@ -261,7 +271,7 @@ def _identified(results: Sequence[Result]) -> Iterator[tuple[Row, Case]]:
 
 
 def _facts(case: Case) -> Row:
-    ranks, row = (case.link.ranks if case.link else None) or case.ranks, case.row
+    ranks, row = case.ranks, case.row
     return {
         "groups": next(iter(row.buckets), None),
         "gradient_bytes": case.workload.bytes,
@@ -274,6 +284,14 @@ def _facts(case: Case) -> Row:
         "beyond_label": options_text(row.beyond_label),
         "distrust": " ".join(row.distrust),
         "hidden_fraction": row.hidden,
+        "hidden_low_fraction": row.hidden_low,
+        "hidden_high_fraction": row.hidden_high,
+        **{
+            column: value
+            for name, columns in ESTIMATE_COLUMNS.items()
+            if (estimate := getattr(row, name))
+            for column, value in zip(columns, (estimate.value, estimate.low, estimate.high), strict=True)
+        },
         "updates_by_bucket": row.needs == Needs.NO_CLIPPING,
         **({} if row.needs is None else _needs(row.needs)),
         **_take(case, "reason", "verified", "sent_bytes"),

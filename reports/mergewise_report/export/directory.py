@@ -10,11 +10,13 @@ from mergewise_report import metrics, untimed
 from mergewise_report.document import ResultError
 from mergewise_report.export import csv_export
 from mergewise_report.export.figure_export import render_file
-from mergewise_report.export.standalone_figures import StandaloneFigure, standalone_figures
+from mergewise_report.export.latex_export import latex_tables
+from mergewise_report.export.standalone_figures import StandaloneFigure, cautions, standalone_figures
 from mergewise_report.outputs import reject_input_as_output, write_atomically
 from mergewise_report.page import run_view
 from mergewise_report.prediction_error import Errors
 from mergewise_report.results import Result
+from mergewise_report.scaling_tables import scaling_jobs
 
 _MAX_TITLE_LENGTH = 60
 
@@ -29,11 +31,11 @@ def write(
 ) -> list[str]:
     """Writes the files and returns their names. Nothing is written if one of them would overwrite an input."""
     tables = csv_export.files(results) if "csv" in forms else {}
-    drawn = [
-        standalone_figures(run_view(result, f"r{index}", errors), paper)
-        for index, result in enumerate(results, 1)
-        if set(forms) != {"csv"}
-    ]
+    has_figures = set(forms) != {"csv"}
+    runs = [run_view(result, f"r{index}", errors) for index, result in enumerate(results, 1) if has_figures]
+    drawn = [standalone_figures(run, paper) for run in runs]
+    if paper and (scaling := [(table, cautions(run)) for run in runs for table in run.scaling_tables]):
+        tables["scaling.tex"] = lambda _: latex_tables(scaling)
     figures = {
         f"{_stem(standalone)}.{form}": standalone
         for form in forms
@@ -46,13 +48,17 @@ def write(
     _make(directory)
     for name in names:
         reject_input_as_output(directory / name, inputs)
-    for name, make_csv in tables.items():
-        write_atomically(directory / name, make_csv(results))
+    for name, make_text in tables.items():
+        write_atomically(directory / name, make_text(results))
     for name, standalone in figures.items():
         _write_figure(directory / name, standalone, paper)
     # A caption also says what is simulated or left out, which the paper's own caption must not lose.
     for stem, caption in {_stem(figure): figure.caption for figure in figures.values() if paper}.items():
         print(f"{stem}: {caption}")
+    for result in results:
+        if result.lacks_scaling and scaling_jobs(result):
+            remedy = "export a file where the `mergewise` binary is installed and can read it"
+            print(f"mergewise-report: {result.file}: stores no efficiency or speed-up; {remedy}", file=sys.stderr)
     for result, own in zip(results, drawn, strict=False):
         if not own:
             print(f"mergewise-report: {result.file}: has no figure, because {_why_no_figure(result)}", file=sys.stderr)
@@ -72,7 +78,7 @@ def _why_no_figure(result: Result) -> str:
 
 def _stem(standalone: StandaloneFigure) -> str:
     """Returns a unique file name without extension. It has only ASCII letters, digits and hyphens, for LaTeX's sake."""
-    title = re.sub(r"[^a-z0-9]+", "-", standalone.title.lower()).strip("-")
+    title = re.sub(r"[^a-z0-9]+", "-", standalone.title.lower().replace("µ", "u")).strip("-")
     return f"{standalone.drawing.ident}-{title[:_MAX_TITLE_LENGTH]}".rstrip("-")
 
 

@@ -63,6 +63,7 @@ def _shrunk_to_a_column(figure: Figure) -> Bbox:
             artist.set_linewidth(artist.get_linewidth() * scale)
         if isinstance(artist, Line2D):
             artist.set_markersize(artist.get_markersize() * scale)
+            artist.set_markeredgewidth(artist.get_markeredgewidth() * scale)
     return Bbox(bounds.get_points() * scale)
 
 

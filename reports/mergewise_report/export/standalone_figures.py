@@ -4,9 +4,10 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from mergewise_report.figures import canvas, heatmap, overview
+from mergewise_report.figures import canvas, heatmap, overview, sweep_panels
 from mergewise_report.maps import Map
 from mergewise_report.page import Figure, RunView, SectionView
+from mergewise_report.panels import Panel, Quantity
 from mergewise_report.results import Calibration
 from mergewise_report.simulation import FieldView, SimulationView
 
@@ -15,7 +16,9 @@ Legend = Sequence[tuple[str, str]]
 # The keys are the last word of a drawing's id.
 _CAPTIONS = {
     "bars": "Step time; whiskers: the 95 % interval of a measured step; percentages: against DDP's default.",
-    "changes": "Step time against DDP's default; dotted: the predicted bound; whiskers: 95 % intervals, if measured.",
+    "breakdown": "Step time; whiskers: 95 % intervals, if measured; percentages: against DDP's default with the same "
+    "compressor.",
+    "changes": "Change of the step time; dotted: the predicted bound; whiskers: 95 % intervals, if measured.",
     "steps": "Step time; dotted: the predicted bound; whiskers: 95 % intervals, if measured.",
     "timeline": "One step; shades alternate from bucket to bucket.",
     "step": "One step; communication below compute is hidden, and the rest is exposed.",
@@ -24,8 +27,8 @@ _CAPTIONS = {
     "labels": "Where the time of a step goes.",
     "samples": "Deviation from the median; grey: warm-up; shaded: its interval; triangles: beyond the axis.",
     "sweep": "Step time; dashed: the other strategies; whiskers: the 95 % interval of a measured step.",
-    "time": "Step time; dotted black: the optimum.",
-    "efficiency": "Scaling efficiency; dotted black: the optimum.",
+    "efficiency": "The step of one rank divided by this step; whiskers: 95 % intervals, if measured.",
+    "speedup": "The ranks times the scaling efficiency; whiskers: 95 % intervals, if measured.",
     "winners": "The fastest strategy, and its step against DDP's default.",
     "default": "Step of the best strategy against DDP's default, in percent.",
     "overview": "Change of the step time in percent; 2.5×: that many times as long; =: same plan; –: no time.",
@@ -50,13 +53,17 @@ class StandaloneFigure:
 
 def standalone_figures(run: RunView, only_overviews: bool = False) -> list[StandaloneFigure]:
     """Returns all figures of a run. Their captions repeat the page's warnings, such as that times are simulated."""
-    cautions = " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions, run.launches])
     overviews = set(map(id, _overviews(run))) if only_overviews else None
     return [
-        replace(standalone, remark=f"{standalone.remark} {cautions}")
+        replace(standalone, remark=f"{standalone.remark} {cautions(run)}")
         for standalone in _of_run(run)
         if overviews is None or id(standalone.drawing) in overviews
     ]
+
+
+def cautions(run: RunView) -> str:
+    """Returns what a caption must say about the conditions of the run."""
+    return " ".join([*(banner.title.rstrip(":.") + "." for banner in run.banners), run.conditions, run.launches])
 
 
 def _overviews(run: RunView) -> list[canvas.Drawing]:
@@ -66,13 +73,23 @@ def _overviews(run: RunView) -> list[canvas.Drawing]:
         [figure for _, figure in run.compressors],
         [view.figures["bars"] for view in run.sections],
     )
-    best = next(filter(any, levels), [])
-    fields = run.simulation.fields if isinstance(run.simulation, SimulationView) else []
+    has_tables_instead = run.scaling_tables and any(case.is_on_named_network for case in run.result.cases)
+    best = [] if has_tables_instead else next(filter(any, levels), [])
+    drawings = [drawing for own, _ in run.panels.values() for drawing in own]
+    from_one_rank = {
+        drawing.data.full_title
+        for drawing in drawings
+        if drawing.data.quantity is Quantity.SPEEDUP and min(point.x for point in drawing.data.points) == 1
+    }
+
+    def repeats_the_speedup(panel: Panel) -> bool:
+        return (panel.axis, panel.quantity) == ("ranks", Quantity.STEP) and panel.full_title in from_one_rank
+
     return [
         *(figure.renditions for figure in best if figure),
         *run.option_sweeps,
-        *(drawing for drawings, _ in run.panels.values() for drawing in drawings),
-        *(drawing for view in fields for chart in view.charts for _, drawing in chart.figures),
+        *(drawing for drawing in drawings if not repeats_the_speedup(drawing.data)),
+        *(figure.renditions for _, figure in run.largest_job),
         *(drawing for _, _, drawing in run.sweeps),
     ]
 
@@ -85,8 +102,9 @@ def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
         yield _of_figure(run.overview, f"Every strategy against {chart.against}", remark)
     for curve in run.option_sweeps:
         yield StandaloneFigure(curve, curve.data.title)
-    for axis, (drawings, _) in run.panels.items():
-        yield from (StandaloneFigure(drawing, f"{drawing.data[0].title} by {axis}") for drawing in drawings)
+    for drawings, _ in run.panels.values():
+        yield from (_of_panel(drawing, drawing.data, run.result.baseline) for drawing in drawings)
+    yield from (_of_figure(figure, title) for title, figure in run.largest_job)
     for group in run.groups.values():
         if group.steps:
             yield _of_figure(group.steps, group.title)
@@ -107,7 +125,6 @@ def _of_run(run: RunView) -> Iterator[StandaloneFigure]:
             yield _of_calibration(calibration, drawing, profiles)
     if isinstance(run.simulation, SimulationView):
         for view in run.simulation.fields:
-            yield from _curves(view)
             yield from _maps(view)
 
 
@@ -126,15 +143,16 @@ def _of_calibration(calibration: Calibration, drawing: canvas.Drawing, profiles:
     return StandaloneFigure(drawing, _joined(calibration.collective, calibration.variant, profiles[0]), legend)
 
 
-def _curves(view: FieldView) -> Iterator[StandaloneFigure]:
-    for chart in view.charts:
-        remark = "Shaded: the prediction errors of measured cases." if chart.banded else ""
-        if chart.has_crosses:
-            remark += " Red crosses: it does not fit into the GPU's memory."
-        if chart.left_out:
-            remark += f" {chart.left_out} more strategies are left out."
-        for _, drawing in chart.figures:
-            yield StandaloneFigure(drawing, _joined(view.field.title, chart.title), remark=remark)
+def _of_panel(drawing: canvas.Drawing, panel: Panel, baseline: str) -> StandaloneFigure:
+    otherwise = ", or else without compression" * bool(baseline)
+    against = f"The baseline is {panel.against} with the same compressor{otherwise}."
+    remarks = {
+        against: panel.quantity is Quantity.CHANGE,
+        "Shaded: the prediction errors of measured cases.": any(point.band for point in panel.points),
+        "Red crosses: it does not fit into the GPU's memory.": not all(point.fits for point in panel.points),
+    }
+    said = [*(text for text, applies in remarks.items() if applies), *sweep_panels.signs(panel)]
+    return StandaloneFigure(drawing, f"{panel.full_title} by {panel.axis}", remark=" ".join(said))
 
 
 def _maps(view: FieldView) -> Iterator[StandaloneFigure]:

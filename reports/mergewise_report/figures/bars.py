@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Bars of an iteration's median: compute alone, its slowdown, packing, and exposed communication."""
 
+from statistics import fmean
+
 from mergewise_report import metrics
 from mergewise_report.figures import canvas, footer
 from mergewise_report.units import change_text, duration, in_unit, time_unit
@@ -37,17 +39,22 @@ def _time(row):
     return row.step_ns
 
 
+def _splits(row):
+    return [metrics.parts(case, row.simulated) for case in row.in_launches or (row.case,)]
+
+
 def parts(row):
-    """(colour, ns) of the parts of a row's bar. Those of the first launch are scaled to a pooled step."""
-    split = metrics.parts(row.case, row.simulated)
-    values = (split.compute_ns, split.tax_ns, split.packing_ns, split.exposed_ns, split.other_ns)
-    scale = metrics.ratio(row.step_ns, sum(values)) or 0
-    return [(colour, scale * ns) for colour, ns in zip(("compute", "tax", "pack", "exposed", "other"), values)]
+    """(colour, ns) of the parts of a row's bar, as means over the launches. All but compute are scaled to its step."""
+    each = [(one.compute_ns, one.tax_ns, one.packing_ns, one.exposed_ns, one.other_ns) for one in _splits(row)]
+    compute, *others = map(fmean, zip(*each))
+    compute = min(compute, row.step_ns)
+    scale = metrics.ratio(row.step_ns - compute, sum(others)) or 0
+    return [("compute", compute), *((colour, scale * ns) for colour, ns in zip(("tax", "pack", "exposed", "other"), others))]
 
 
 def legend(rows):
-    splits = [metrics.parts(r.case, r.simulated) for r in rows if r.case.fits]
-    too_large = [("grid", "does not fit into the GPU's memory")] * (len(splits) < len(rows))
+    splits = [split for r in rows if r.case.fits for split in _splits(r)]
+    too_large = [("grid", "does not fit into the GPU's memory")] * (not all(r.case.fits for r in rows))
     return [(colour, text) for colour, text, shown in _LEGEND if any(map(shown, splits))] + too_large
 
 
@@ -115,7 +122,7 @@ def _bar(ax, row, middle, thick, unit):
 
 def _floor(ax, rows, unit, top, step, narrow):
     """A line at the compute that no merging can remove, where the rows agree on it."""
-    alone = [r.case.compute_alone_ns for r in rows if r.case.compute_alone_ns is not None]
+    alone = [fmean(case.compute_alone_ns or 0 for case in r.in_launches or (r.case,)) for r in rows if r.case.compute_alone_ns is not None]
     if not alone or max(alone) > 1.02 * min(alone):
         return
     x = min(alone) / unit[1]

@@ -1,47 +1,79 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws a named curve for each strategy over a value that differs between jobs. Several panels form a grid."""
+"""Draws a named curve for each strategy over a value that differs between jobs."""
 
 import math
+import textwrap
 from collections.abc import Sequence
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.markers import CARETUP
+from matplotlib.patches import Polygon
 from matplotlib.ticker import NullLocator
 
 from mergewise_report import strategy_styles
 from mergewise_report.figures import canvas, footer, option_sweep, scaling
 from mergewise_report.figures.names import fitted
-from mergewise_report.job_sweeps import AXES, Curve, Panel
-from mergewise_report.units import axis_percent, change_text, duration, shorten, time_unit
+from mergewise_report.panels import AXES, Curve, Panel, Point, Quantity
+from mergewise_report.units import axis_percent, change_text, duration, join_words, number, percent, time_unit
 
-_TOP, _BOTTOM, _LEFT, _LABEL, _REACH = 40, 44, 50, 13, 26
+_TOP, _BOTTOM, _LEFT, _LABEL, _REACH, _TITLE = 28, 44, 46, 13, 28, 15
 _LETTER = 6.6  # This is the width of a character at 11 px.
-_MAX_CURVES = 20
+_MAX_CURVES, _MAX_TITLE_LINES = 20, 3
 _DASHES = ("-", (0, (6, 2)), (0, (2, 1.5)), (0, (7, 2, 1.5, 2)))
+_LOGARITHMIC = (Quantity.STEP, Quantity.CHANGE)  # Their axes may be.
 _WIDE_RATIOS = (0.01, 0.03, 0.1, 0.25, 0.5, 0.75, 1, 1.5, 2, 3, 5, 10, 30, 100, 1000)
 
 
-def draw(panels: Sequence[Panel], size: canvas.Size) -> Figure:
-    columns = 2 if len(panels) > 1 and size.width > 2 * canvas.NARROW.width else 1
-    width = size.width / columns
-    plot = max(180, _LABEL * max(len(_shown(panel)) for panel in panels))
-    height = _TOP + plot + _BOTTOM
-    figure = Figure(figsize=(size.width / 72, height * math.ceil(len(panels) / columns) / 72), dpi=72)
-    whole = list(dict.fromkeys(curve.name for panel in panels for curve in _shown(panel)))
-    names = dict(zip(whole, fitted(whole, 14 if size.narrow else 22), strict=True))
-    right = _REACH + 6 + _LETTER * max(map(len, names.values()))
-    for index, panel in enumerate(panels):
-        line, column = divmod(index, columns)
-        ax = canvas.axes(figure, column * width + _LEFT, line * height + _TOP, width - _LEFT - right, plot)
-        _panel(ax, panel, names, width)
-    footer.explain(figure, whole, list(names.values()))
-    if left_out := max(len(panel.curves) - len(_shown(panel)) for panel in panels):
-        footer.notes(figure, [f"The {left_out} slowest strategies are not drawn."])
+def draw(panel: Panel, size: canvas.Size) -> Figure:
+    curves = _shown(panel)
+    named = [curve for curve in curves if curve.extra is None or not canvas.is_for_a_page()]
+    whole = [curve.name for curve in named]
+    names = fitted(whole, 16 if size.narrow else 22)
+    titles = [
+        (line, weight)
+        for text, weight, letter in ((panel.title, "bold", 7.4), (panel.network, "normal", 6.4))
+        for line in textwrap.wrap(text, int(size.width / letter), max_lines=_MAX_TITLE_LINES, placeholder="…")
+    ]
+    top, plot = _TOP + _TITLE * len(titles), max(180, _LABEL * len(named))
+    figure = Figure(figsize=(size.width / 72, (top + plot + _BOTTOM) / 72), dpi=72)
+    ax = canvas.axes(figure, _LEFT, top, size.width - _LEFT - _REACH - 4 - _LETTER * max(map(len, names)), plot)
+    for line, (text, weight) in enumerate(reversed(titles)):
+        _above(ax, text, _TOP + _TITLE * line, "ink", weight)
+    _above(ax, _value_axis(ax, panel, curves), 13, "muted")
+    ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
+    xs = sorted({point.x for curve in curves for point in curve.points})
+    logarithmic_from = math.inf if panel.quantity is Quantity.SPEEDUP else 4  # The ideal must be straight.
+    if panel.quantity is Quantity.SPEEDUP:
+        xs = [x for x in xs if x == xs[0] or x - xs[0] > (xs[-1] - xs[0]) / 10]
+    option_sweep.value_axis(ax, {x: f"{x:g}" for x in xs}, AXES[panel.axis][0], logarithmic_from)
+    marks = strategy_styles.of({curve.name: curve.strategy for curve in curves})
+    for curve in reversed(curves):
+        with canvas.optional(ax, curve.extra or 0, curve.extra is not None):
+            _curve(ax, panel, curve, marks[curve.name])
+    _names(ax, panel, named, names, marks)
+    footer.explain(figure, whole, names)
+    footer.notes(figure, [" ".join(signs(panel))])
     return figure
 
 
+def signs(panel: Panel) -> list[str]:
+    """Explains what is drawn in a special way. A figure must say so without its caption too."""
+    points = [point for curve in _shown(panel) for point in curve.points]
+    processes = [str(count) for count in sorted({point.stand_ins for point in points if point.stand_ins})]
+    is_share = panel.quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP)
+    left_out = len(panel.curves) - len(_shown(panel))
+    said = {
+        f"Half filled: {join_words(processes)} process{'es' * (processes != ['1'])} stood for the ranks.": processes,
+        f"Hollow: machine-bound{', so a lower bound' * is_share}.": any(point.is_machine_bound for point in points),
+        "An arrowhead continues beyond the axis.": is_share
+        and any(point.interval and point.interval[1] > _share_end(panel) for point in points),
+        f"The {left_out} slowest strategies are not drawn.": left_out,
+    }
+    return [text for text, applies in said.items() if applies]
+
+
 def _shown(panel: Panel) -> list[Curve]:
-    """The curves stand in the order of the first job's ranking."""
     return [
         curve
         for index, curve in enumerate(panel.curves)
@@ -49,71 +81,90 @@ def _shown(panel: Panel) -> list[Curve]:
     ]
 
 
-def _panel(ax: Axes, panel: Panel, names: dict[str, str], width: float) -> None:
-    curves = _shown(panel)
-    # A step is positive, and so is a change plus 1. Both can therefore have a logarithmic axis.
-    shift = float(panel.shows_change)
-    quantity = (_change_axis if panel.shows_change else _step_axis)(
-        ax, [max(point.y + shift, 1e-3) for curve in curves for point in curve.points]
-    )
-    ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
+def _above(ax: Axes, text: str, height: float, colour: str, weight: str = "normal") -> None:
+    place, size = (2 - _LEFT, height), 12 if weight == "bold" else 11
     ax.annotate(
-        shorten(panel.title, int(width / 7.4)),
-        (0, 1),
-        (2 - _LEFT, 26),
-        "axes fraction",
-        "offset points",
-        color=canvas.ink("ink"),
-        weight="bold",
-        size=12,
+        text, (0, 1), place, "axes fraction", "offset points", color=canvas.ink(colour), weight=weight, size=size
     )
-    ax.annotate(quantity, (0, 1), (2 - _LEFT, 11), "axes fraction", "offset points", color=canvas.ink("muted"), size=11)
-    xs = sorted({point.x for curve in curves for point in curve.points})
-    option_sweep.value_axis(ax, {x: f"{x:g}" for x in xs}, AXES[panel.axis][0], 4)
-    marks = strategy_styles.of({curve.name: curve.strategy for curve in curves})
-    low, high = ax.get_ylim()
-    ends, colours = [], []
-    for curve in curves:
-        is_reference = not curve.strategy or (curve.is_baseline and panel.shows_change)
-        colours.append(colour := canvas.ink("ink") if is_reference else canvas.series(marks[curve.name]))
-        ys = [min(max(point.y + shift, low), high) for point in curve.points]
+
+
+def _height(panel: Panel, y: float) -> float:
+    """A step is positive, and so is a change plus 1. Both can therefore have a logarithmic axis."""
+    return max(y + (panel.quantity is Quantity.CHANGE), 1e-3) if panel.quantity in _LOGARITHMIC else y
+
+
+def _style(panel: Panel, curve: Curve, mark: int) -> tuple[str, str]:
+    """Returns the colour and the marker."""
+    is_zero_line = curve.is_baseline and panel.quantity is Quantity.CHANGE
+    colour = canvas.ink("ink") if is_zero_line or not curve.strategy else canvas.series(mark)
+    return colour, strategy_styles.marker(mark) if curve.strategy else ""
+
+
+def _curve(ax: Axes, panel: Panel, curve: Curve, mark: int) -> None:
+    colour, marker = _style(panel, curve, mark)
+    xs, ys = [point.x for point in curve.points], [_height(panel, point.y) for point in curve.points]
+    dashes = _DASHES[mark // canvas.SERIES % len(_DASHES)] if curve.strategy else ":"
+    ax.plot(xs, ys, color=colour, linewidth=1.6, linestyle=dashes, clip_on=False)
+    if len(band := [(point.x, point.band) for point in curve.points if point.band]) > 1:
+        outline = [(x, ends[0]) for x, ends in band] + [(x, ends[1]) for x, ends in reversed(band)]
+        ax.add_patch(Polygon(outline, facecolor=colour, alpha=0.16, linewidth=0))
+    top = ax.get_ylim()[1]
+    by_fill: dict[str, list[tuple[float, float]]] = {}
+    for point, y in zip(curve.points, ys, strict=True):
+        by_fill.setdefault(_fill(point), []).append((point.x, y))
+        if point.interval:
+            low, high = (_height(panel, end) for end in point.interval)
+            ax.plot([point.x] * 2, [low, min(high, top)], color=colour, linewidth=1, clip_on=False, zorder=1)
+            if high > top * (1 + 1e-9):
+                ax.plot([point.x], [top], marker=CARETUP, color=colour, markersize=6, clip_on=False)
+    for fill, places in by_fill.items() if marker else ():
+        _markers(ax, places, marker, colour, fill)
+    if crosses := [(point.x, y) for point, y in zip(curve.points, ys, strict=True) if not point.fits]:
+        ax.plot(*zip(*crosses, strict=True), "x", color=canvas.ink("bad"), markersize=8, clip_on=False, zorder=4)
+
+
+def _fill(point: Point) -> str:
+    return "none" if point.is_machine_bound else "left" if point.stand_ins else "full"
+
+
+def _markers(ax: Axes, places: Sequence[tuple[float, float]], marker: str, colour: str, fill: str) -> None:
+    ground = canvas.ink("panel")
+    ax.plot(
+        *zip(*places, strict=True),
+        marker=marker,
+        linestyle="",
+        color=colour,
+        fillstyle="left" if fill == "left" else "full",
+        markerfacecolor=ground if fill == "none" else colour,
+        markerfacecoloralt=ground,
+        markeredgewidth=0.9,
+        markersize=5 if fill == "full" else 7.5,
+        clip_on=False,
+        zorder=3,
+    )
+
+
+def _names(ax: Axes, panel: Panel, curves: Sequence[Curve], names: Sequence[str], marks: dict[str, int]) -> None:
+    """Writes each name next to the end of its curve. A thin line and the curve's marker lead to it."""
+    height, width = ax.bbox.height, ax.bbox.width
+    ends = [ax.bbox.y1 - ax.transData.transform((1, _height(panel, curve.points[-1].y)))[1] for curve in curves]
+    for curve, name, y, place in zip(curves, names, ends, scaling.spread(ends, _LABEL, height), strict=True):
+        colour, marker = _style(panel, curve, marks[curve.name])
         ax.plot(
-            [point.x for point in curve.points],
-            ys,
-            color=colour,
-            linewidth=1.3 if is_reference else 1.8,
-            linestyle=_DASHES[marks[curve.name] // canvas.SERIES % len(_DASHES)] if curve.strategy else ":",
-            marker="" if is_reference else "o",
-            markersize=3.5,
-            clip_on=False,
-        )
-        for point in curve.points:
-            if point.interval:
-                ax.plot(
-                    [point.x] * 2,
-                    [min(max(end + shift, low), high) for end in point.interval],
-                    color=colour,
-                    linewidth=1,
-                    clip_on=False,
-                    zorder=1,
-                )
-        if crosses := [(point.x, y) for point, y in zip(curve.points, ys, strict=True) if not point.fits]:
-            ax.plot(*zip(*crosses, strict=True), "x", color=canvas.ink("bad"), markersize=8, clip_on=False)
-        ends.append(ax.bbox.y1 - ax.transData.transform((xs[-1], ys[-1]))[1])
-    height = ax.bbox.height
-    for curve, colour, y, place in zip(curves, colours, ends, scaling.spread(ends, _LABEL, height), strict=True):
-        ax.plot(
-            [1 + x / ax.bbox.width for x in (3, _REACH - 10, _REACH - 3)],
+            [1 + x / width for x in (5, _REACH - 13, _REACH - 7)],
             [1 - at / height for at in (y, place, place)],
             transform=ax.transAxes,
             color=colour,
-            linewidth=1.1,
+            linewidth=0.6,
+            marker=marker,
+            markevery=[2],
+            markersize=4,
             clip_on=False,
             scalex=False,
             scaley=False,
         )
         ax.annotate(
-            names[curve.name],
+            name,
             (1, 1 - place / height),
             (_REACH, 0),
             "axes fraction",
@@ -125,7 +176,33 @@ def _panel(ax: Axes, panel: Panel, names: dict[str, str], width: float) -> None:
         )
 
 
-def _change_axis(ax: Axes, ratios: list[float]) -> str:
+def _value_axis(ax: Axes, panel: Panel, curves: Sequence[Curve]) -> str:
+    """Returns the label. The axis of steps and changes has room for all whiskers and bands."""
+    if panel.quantity not in _LOGARITHMIC:
+        return _share_axis(ax, panel)
+    points = [point for curve in curves for point in curve.points]
+    values = [_height(panel, y) for point in points for y in (point.y, *(point.interval or ()), *(point.band or ()))]
+    if panel.quantity is Quantity.STEP:
+        return _step_axis(ax, values)
+    _change_axis(ax, values)
+    return f"step against {panel.against}; lower is faster"
+
+
+def _share_end(panel: Panel) -> float:
+    return 1.02 * panel.top
+
+
+def _share_axis(ax: Axes, panel: Panel) -> str:
+    is_efficiency = panel.quantity is Quantity.EFFICIENCY
+    ticks = [tick for tick in scaling.linear_ticks(0, panel.top) if tick <= _share_end(panel)]
+    if is_efficiency and panel.top < 1.5:
+        ticks = [0, 0.2, 0.4, 0.6, 0.8, 1]
+    ax.set_ylim(0, _share_end(panel))
+    ax.set_yticks(ticks, [f"{tick * (100 if is_efficiency else 1):,.6g}" for tick in ticks])
+    return "scaling efficiency, %" if is_efficiency else "speed-up over one rank"
+
+
+def _change_axis(ax: Axes, ratios: list[float]) -> None:
     """The axis is logarithmic, so that one slow strategy leaves room for the others."""
     low, high = min(0.98, *ratios), max(1.02, *ratios)
     ax.set_yscale("log")
@@ -139,7 +216,6 @@ def _change_axis(ax: Axes, ratios: list[float]) -> str:
         if all(abs(math.log(tick / other)) > math.log(high / low) / 12 for other in kept):
             kept.append(tick)
     ax.set_yticks(kept, [axis_percent(tick - 1) if tick < 10 else f"{tick:g}×" for tick in kept])
-    return "step against DDP's default; lower is faster"
 
 
 def _step_axis(ax: Axes, times: list[float]) -> str:
@@ -155,14 +231,18 @@ def _step_axis(ax: Axes, times: list[float]) -> str:
     return f"step, {unit[0]}"
 
 
-def describe(panels: Sequence[Panel]) -> str:
-    said = []
-    for panel in panels:
-        say = change_text if panel.shows_change else duration
-        curves = [
-            f"{curve.name} " + ", ".join(f"{say(point.y)} at {point.x:g}" for point in curve.points)
-            for curve in _shown(panel)
-        ]
-        what = "Step against DDP's default" if panel.shows_change else "Step time"
-        said.append(f"{what} of {panel.title} by {panel.axis}: {'; '.join(curves)}.")
-    return " ".join(said)
+def describe(panel: Panel) -> str:
+    what, say = {
+        Quantity.STEP: ("Step time", duration),
+        Quantity.CHANGE: (f"Step against {panel.against}", change_text),
+        Quantity.EFFICIENCY: ("Scaling efficiency", percent),
+        Quantity.SPEEDUP: ("Speed-up", number),
+    }[panel.quantity]
+    curves = [
+        f"{curve.name} "
+        + ", ".join(
+            f"{say(point.y)} at {point.x:g}{' (machine-bound)' * point.is_machine_bound}" for point in curve.points
+        )
+        for curve in _shown(panel)
+    ]
+    return " ".join([f"{what} of {panel.full_title} by {panel.axis}: {'; '.join(curves)}.", *signs(panel)])

@@ -14,9 +14,11 @@ from mergewise_report.spans import PASSES, covered_time, spans_from, time_of
 _NEXT_FORWARD = ("dear", "bytescheduler")
 
 
-def completed_case(case: Case, node: Node) -> Case:
+def completed_case(case: Case, node: Node, simulated: bool) -> Case:
     """Takes a case with only what `node` stores."""
     found: dict[str, Any] = {}
+    if case.running_ranks is None and not simulated:  # `ranks` counted the processes, even if one stood for more.
+        found |= {"running_ranks": case.ranks, "ranks": (case.link and case.link.ranks) or case.ranks}
     if case.strategy in _NEXT_FORWARD:
         found["updates_by_bucket"] = True
     if node.get("within_optimal").is_null():

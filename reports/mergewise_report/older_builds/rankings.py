@@ -95,7 +95,7 @@ def _ranking(number: int, cases: list[Case], baseline: Case | None, job_baseline
 
 def _bound(case: Case, judge: Judge) -> float | None:
     bounds = [own.bound_ns or 0 for own in judge.in_launches(case)]
-    return pooled(bounds) if all(bounds) and (case.ranks != 1 or case.link) else None
+    return pooled(bounds) if all(bounds) and case.ranks != 1 else None
 
 
 def _bound_change(baseline: Case, judge: Judge) -> float | None:

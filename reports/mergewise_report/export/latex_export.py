@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Formats the scaling tables as LaTeX, which needs only the packages booktabs and graphicx."""
+
+import re
+from collections.abc import Iterable, Sequence
+
+from mergewise_report.scaling_tables import ScalingTable
+
+_COMMANDS = {
+    **{character: "\\" + character for character in "#$%&_{}"},
+    # These two would begin an argument of the line break before them.
+    "[": "{[}",
+    "*": "{*}",
+    "\\": r"\textbackslash{}",
+    "~": r"\textasciitilde{}",
+    "^": r"\textasciicircum{}",
+    "<": r"\textless{}",
+    ">": r"\textgreater{}",
+    "|": r"\textbar{}",
+    '"': r"\texttt{\char34}",
+    "`": r"\`{}",
+    "\u00a0": "~",
+    "−": "$-$",
+    "–": r"\textendash{}",
+    "±": r"$\pm$",
+    "×": r"$\times$",
+    "µ": r"$\mu$",
+}
+_LATIN_LETTER = re.compile("[À-ÏÑ-ÖØ-Ýß-ïñ-öø-ýÿ]")  # LaTeX's default fonts have these.
+
+
+def latex_text(text: str) -> str:
+    """A character that LaTeX's default fonts lack would stop it, and is written as its code point."""
+
+    def written(character: str) -> str:
+        if character in _COMMANDS:
+            return _COMMANDS[character]
+        if character.isspace():
+            return " "
+        return character if " " <= character <= "~" or _LATIN_LETTER.match(character) else f"(U+{ord(character):04X})"
+
+    return re.sub(r"-(?=-)|'(?=')", r"\g<0>{}", "".join(map(written, text)))  # Pairs would become ligatures.
+
+
+def latex_tables(tables: Iterable[tuple[ScalingTable, str]]) -> str:
+    """Each table comes with the remarks that its caption must have."""
+    return "% Needs \\usepackage{booktabs,graphicx}.\n" + "\n".join(_table(*entry) for entry in tables)
+
+
+def _line(cells: Sequence[str]) -> str:
+    return " & ".join(cells) + r" \\"
+
+
+def _table(table: ScalingTable, remarks: str) -> str:
+    count, first = len(table.headers[0]), table.text_columns
+    headings = [
+        _line([""] * first + [rf"\multicolumn{{{span}}}{{c}}{{{latex_text(own[line])}}}" for own, span in table.groups])
+        for line in range(2)
+        if any(own[line] for own, _ in table.groups)
+    ]
+    for _, span in table.groups:
+        headings.append(rf"\cmidrule(lr){{{first + 1}-{first + span}}}")
+        first += span
+    lines = [
+        r"\begin{table*}",
+        r"\centering\small",
+        rf"\caption{{{latex_text(f'{table.caption} {remarks}'.strip())}}}\smallskip",
+        r"\resizebox{\ifdim\width>\linewidth\linewidth\else\width\fi}{!}{%",
+        rf"\begin{{tabular}}{{{'l' * table.text_columns}{'r' * (count - table.text_columns)}}}",
+        r"\toprule",
+        *headings,
+        *(_line(list(map(latex_text, header))) for header in table.headers),
+        r"\midrule",
+        *(_line(list(map(latex_text, row))) for row in table.rows),
+        r"\bottomrule",
+        r"\end{tabular}}",
+        r"\end{table*}",
+    ]
+    return "\n".join(lines) + "\n"
