@@ -42,7 +42,7 @@ mergewise_library(cli
     run/run_arguments.cpp
     run/run_command.cpp
     run/run_options.cpp
-    run/run_source.cpp run/run_notes.cpp
+    run/run_source.cpp run/run_networks.cpp run/run_notes.cpp
     selftest_command.cpp
     simulate_command.cpp
     options/strategy_flags.cpp

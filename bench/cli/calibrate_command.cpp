@@ -152,7 +152,7 @@ RunConfig config_of_calibration(const CalibrateArguments& arguments,
 
 ExitCode calibrate(const CalibrateArguments& arguments) {
   const DeviceKind device = device_kind(arguments.device);
-  check_link_suits_device(device, arguments.link);
+
   check_variables(device);
   check_device(device);
   CalibrationRequest request = request_of(arguments);

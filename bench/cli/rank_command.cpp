@@ -20,6 +20,7 @@ void add_rank_command(CLI::App& app, Action& action) {
                    "Has the runs in launch-1, launch-2 and so on, and gets launches.json and "
                    "report.html")
       ->required();
+  add_baseline_option(*command, output->baseline);
   add_report_option(*command, output->report);
   add_case_format_option(*command, output->format);
   add_verbose_flag(*command, output->verbose);

@@ -216,7 +216,11 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
       run_advisor({.framework = arguments.framework, .one_compressor = true}, JobOwner::kUser);
   options.choose = std::bind_front(keep_best, kShortlist);
   options.conclude = [&](const ResultWriter& writer) { return conclude(writer, config, options); };
-  if (arguments.report) options.afterwards = write_report_page;
+  if (arguments.report) {
+    options.afterwards = [](const std::filesystem::path& result, const std::string& format) {
+      write_report_page(result, format);
+    };
+  }
   const Rendezvous rendezvous = rendezvous_of(
       arguments.rank, identity, run_fingerprint("recommend", config, settings.workloads));
   return run_session(settings, identity, rendezvous, network, options);

@@ -2,6 +2,7 @@
 // `mergewise report RESULT --format FORMAT` prints a finished result as its command did. Python has
 // the other uses of `report`.
 #include "bench/cli/commands.hpp"
+#include "bench/cli/options/report_option.hpp"
 #include "bench/cli/run/launches.hpp"
 #include "bench/cli/run/run_advisor.hpp"
 #include "bench/measure/session/result_text.hpp"
@@ -13,6 +14,7 @@
 #include "bench/tools/recommend/recommendation.hpp"
 #include "bench/verdict/case_rows.hpp"
 #include "bench/verdict/decide.hpp"
+#include "bench/verdict/versus.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -54,19 +56,24 @@ std::string measured_text(const Result& result, const std::filesystem::path& fil
   return screen_text(screen);
 }
 
-ExitCode print_result(const std::filesystem::path& path, const std::string& format) {
+ExitCode print_result(const std::filesystem::path& path, const std::string& format,
+                      const std::string& baseline) {
   const std::filesystem::path file = file_to_print(path);
   if (file.filename().string().starts_with("launches")) {
-    print_launches(file,
-                   {.format = format == kSummary ? "table" : format, .verbose = format == "table"});
+    print_launches(file, {.format = format == kSummary ? "table" : format,
+                          .verbose = format == "table",
+                          .baseline = baseline});
     return ExitCode::kOk;
   }
   Result result = read_with_verdict(file);
   complete_advice(result, file);
+  add_versus(result.verdict, StepEvidence(result.cases, result.simulated), baseline);
   if (!result.complete)
     print_notes({file.string() + " is not complete, because its run stopped early"});
   if (format == "json") {
-    fmt::print("{}\n", read_result_document(file).dump(2));
+    nlohmann::json document = read_result_document(file);
+    if (!baseline.empty()) document["verdict"] = to_json(result.verdict);
+    fmt::print("{}\n", document.dump(2));
   } else if (is_row_format(format)) {
     fmt::print("{}", case_rows(result, result.verdict, format));
   } else if (result.simulated) {
@@ -88,8 +95,10 @@ void add_report_command(CLI::App& app, Action& action) {
   command->add_option("--format", *format)
       ->check(CLI::IsMember({kSummary, "table", "json", "csv", "markdown"}));
   add_json_flag(*command, *format);
-  command->callback([&action, path, format] {
-    action = [path, format] { return print_result(*path, *format); };
+  const auto baseline = std::make_shared<std::string>();
+  add_baseline_option(*command, *baseline);
+  command->callback([&action, path, format, baseline] {
+    action = [path, format, baseline] { return print_result(*path, *format, *baseline); };
   });
 }
 

@@ -21,7 +21,9 @@
 #include "bench/tools/advice/simulated/simulation_text.hpp"
 #include "bench/tools/plan_export/framework_rules.hpp"
 #include "bench/verdict/case_rows.hpp"
+#include "bench/verdict/scaling_tables.hpp"
 #include "bench/verdict/step_matrix.hpp"
+#include "bench/verdict/versus.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -40,6 +42,7 @@ struct SimulateArguments {
   std::vector<std::string> caps;
   std::vector<double> ratios;
   std::string out;
+  std::string baseline;
   std::string format = "table";
   std::optional<Framework> framework;
   StrategyCommandOptions own;
@@ -100,7 +103,9 @@ SimulateConfig chosen_config(const SimulateArguments& arguments) {
 bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& config,
                    const Result& result) {
   if (arguments.all) return true;
-  if (config.ranks_clusters || has_step_matrix(result.cases, result.verdict)) return false;
+  if (config.ranks_clusters || has_step_matrix(result.cases, result.verdict) ||
+      has_scaling_tables(result.cases, result.verdict))
+    return false;
   return !arguments.own.commands.empty() || !arguments.config.empty() ||
          !arguments.flags.strategies.empty() || !arguments.ratios.empty() ||
          !arguments.caps.empty() || varies_strategies(config.strategies);
@@ -123,6 +128,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   ResultDirectory directory(out);
   Result result = simulate_and_advise(simulation, usable_cpu_count());
   diagnose_cases(result.cases, result.profiles, result.simulated);
+  StrategyVerdict with_versus = result.verdict;
+  add_versus(with_versus, StepEvidence(result.cases, true), arguments.baseline);
   std::string failure;  // The ranking is printed even if the disk is full.
   std::string advice_files;
   try {
@@ -131,6 +138,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   } catch (const BackendError& error) {
     failure = error.what();
   }
+  result.verdict = std::move(with_versus);
   if (arguments.format == "json") {
     fmt::print("{}\n", to_json(result).dump(2));
   } else if (is_row_format(arguments.format)) {
@@ -155,7 +163,8 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
                                        arguments.config.empty() ? config.name : arguments.config,
                                        result.cases.front().outcome.reason));
   }
-  if (arguments.report) write_report_page(directory.file("result"), arguments.format);
+  if (arguments.report)
+    write_report_page(directory.file("result"), arguments.format, arguments.baseline);
   const auto failed =
       std::ranges::find(result.cases, CaseStatus::kFailed,
                         [](const CaseRecord& record) { return record.outcome.status; });
@@ -187,6 +196,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
                          "present setting; other strategies only if --strategy names them");
   add_strategy_command_options(*command, arguments->own);
   add_ratio_option(*command, arguments->ratios);
+  add_baseline_option(*command, arguments->baseline);
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_case_format_option(*command, arguments->format);

@@ -41,7 +41,9 @@ const std::map<std::string, Keys>& maps_of_a_run() {
       {"compute",
        {"mode", "accelerator", "precision", "priority", "convolutions", "compressors",
         "compressor_costs"}},
-      {"link", {"a_us", "gbps", "ranks", "only_on_one_host", "only_on_one_gpu", "follows_batch"}},
+      {"link",
+       {"a_us", "gbps", "ranks", "only_on_one_host", "only_on_one_gpu", "follows_batch", "clusters",
+        "bandwidths_gbps", "network_latency_us"}},
       {"nccl",
        {"min_ctas", "max_ctas", "cta_policy", "register_buffers", "uneven_shards", "merge"}},
       {"iterations", {"block", "max", "target"}}};

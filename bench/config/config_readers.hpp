@@ -112,11 +112,16 @@ void use_batch_of_ratio(WorkloadConfig& workload);
 [[nodiscard]] ComputeRequest read_compute(const Node& node, const std::filesystem::path& directory,
                                           const ConfigVocabulary& vocabulary);
 [[nodiscard]] RunConfig::Link read_link(const Node& node, const RatioRule& rule);
+/// Returns nothing if this `link` has the other form, with `a_us` and `gbps`.
+[[nodiscard]] std::optional<NamedNetworks> read_networks(const Node& node,
+                                                         const std::filesystem::path& directory,
+                                                         const ConfigVocabulary& vocabulary);
 
 /// These functions serialize values in the form that a config file uses.
 [[nodiscard]] nlohmann::json workload_json(const WorkloadConfig& workload);
 [[nodiscard]] nlohmann::json choice_json(const ChoiceConfig& choice);
 [[nodiscard]] nlohmann::json link_json(const RunConfig::Link& link);
+[[nodiscard]] nlohmann::json link_json(const NamedNetworks& networks);
 template <typename Value, typename Json>
 [[nodiscard]] Json json_list(const std::vector<Value>& values, Json (*to_json)(const Value&)) {
   Json list = Json::array();

@@ -19,6 +19,13 @@ void copy_shared_keys(const RunKeys& from, RunKeys& to) { to = from; }
 
 bool runs_on_gpus(const RunRequest& request) { return is_gpu(device_of(request)); }
 
+int gpus_of(const MachineFacts& machine, const char* remedy, ConfigNotes& notes) {
+  if (machine.gpus) return machine.gpus->count;
+  add_if_new(notes,
+             fmt::format("a dry run finds no GPUs, so it assumes {}{}", kDefaultRanks, remedy));
+  return kDefaultRanks;
+}
+
 // Returns the number of ranks of a run that takes all there are.
 int all_ranks(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
   const RunFlags& flags = request.flags;
@@ -26,11 +33,57 @@ int all_ranks(const RunRequest& request, const MachineFacts& machine, ConfigNote
   if (flags.ranks) return *flags.ranks;
   if (!flags.swept_ranks.empty()) return std::ranges::max(flags.swept_ranks);
   if (!runs_on_gpus(request)) return kDefaultRanks;
-  if (machine.gpus) return machine.gpus->count;
-  add_if_new(notes, fmt::format("a dry run finds no GPUs, so it assumes {}: give yours with "
-                                "--ranks",
-                                kDefaultRanks));
-  return kDefaultRanks;
+  return gpus_of(machine, ": give yours with --ranks", notes);
+}
+
+// Returns the processes of a run whose `ranks` are only the sizes of its jobs.
+int standing_processes(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
+  if (request.processes > 0) return request.processes;
+  if (machine.launched_ranks) return *machine.launched_ranks;
+  return runs_on_gpus(request) ? gpus_of(machine, "", notes) : 1;
+}
+
+std::vector<int> asked_ranks(const RunRequest& request) {
+  if (!request.flags.swept_ranks.empty()) return request.flags.swept_ranks;
+  return request.ranks.value_or(RankChoice{}).numbers;
+}
+
+void use_named_networks(const RunRequest& request, const MachineFacts& machine, RunConfig& config,
+                        ConfigNotes& notes) {
+  if (!request.nccl_sweep.empty()) {
+    throw InputError(fmt::format(
+        "{}: a named network has the same times with all settings of NCCL: leave out `nccl_sweep`, "
+        "or measure the real network with --link real",
+        request.source.string()));
+  }
+  config.processes = standing_processes(request, machine, notes);
+  config.ranks = asked_ranks(request);
+  if (config.ranks.empty()) config.ranks = {std::max(config.processes, kDefaultRanks)};
+}
+
+// Nothing stands for absent ranks any longer.
+void use_real_link(const RunRequest& request, const MachineFacts& machine, RunConfig& config,
+                   ConfigNotes& notes) {
+  config.link.reset();
+  config.networks.reset();
+  const bool is_one_gpu = request.link && request.link->ranks > 0;
+  config.ranks = asked_ranks(request);
+  int processes = all_ranks(request, machine, notes);
+  const bool chooses_processes = !machine.launched_ranks && !request.flags.ranks;
+  if (chooses_processes && runs_on_gpus(request)) {
+    if (machine.gpus) processes = std::min(processes, machine.gpus->count);
+  } else if (chooses_processes && request.flags.swept_ranks.empty()) {
+    const int of_config = config.ranks.empty() ? processes : std::ranges::max(config.ranks);
+    processes = request.networks ? 1 : of_config;
+  }
+  if (processes == 1) {
+    throw InputError(
+        "--link real: one process has no network to measure, so start several with a launcher "
+        "(docs/clusters.md), on several GPUs, or with --ranks");
+  }
+  if (is_one_gpu || (config.ranks.size() == 1 && !request.networks)) config.ranks.clear();
+  std::erase_if(config.ranks, [&](int ranks) { return ranks >= processes; });
+  config.ranks.push_back(processes);
 }
 
 // Returns whether --device takes the job from CPUs, or from an emulated link, to real GPUs.
@@ -38,7 +91,8 @@ bool is_moved_to_gpus(const RunRequest& request, const MachineFacts& machine, Co
   if (request.flags.device != DeviceKind::kCuda) return false;
   if (request.device != DeviceKind::kCuda) return true;
   // A single GPU needs its config's emulated link, which only several ranks replace.
-  return request.link && all_ranks(request, machine, notes) > 1;
+  return request.link && request.flags.link == LinkFlag::kNone &&
+         all_ranks(request, machine, notes) > 1;
 }
 
 void check_enough_gpus(const RunRequest& request, const MachineFacts& machine, int ranks) {
@@ -69,7 +123,9 @@ std::optional<RunConfig::Link> link_for(const RunRequest& request, int ranks, bo
                                         ConfigNotes& notes) {
   if (!request.link) return std::nullopt;
   RunConfig::Link link = *request.link;
-  const bool suits_one_gpu = link.ranks > 0 || link.only_on_one_host || link.only_on_one_gpu;
+  const bool is_flag = request.flags.link == LinkFlag::kEmulated;
+  const bool suits_one_gpu =
+      is_flag || link.ranks > 0 || link.only_on_one_host || link.only_on_one_gpu;
   if (runs_on_gpus(request) && ranks == 1 && suits_one_gpu) {
     link.ranks = std::max(link.ranks, 2);
     if (is_moved) {
@@ -79,7 +135,7 @@ std::optional<RunConfig::Link> link_for(const RunRequest& request, int ranks, bo
     return link;
   }
   if (link.only_on_one_gpu) return std::nullopt;
-  if (!is_moved) return link;
+  if (!is_moved || is_flag) return link;
   notes.emplace_back("--device cuda runs without the emulated link");
   return std::nullopt;
 }
@@ -187,13 +243,18 @@ ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& mac
   RunConfig config;
   copy_shared_keys(request, config);
   config.device = device_of(request);
-  const bool is_moved = is_moved_to_gpus(request, machine, notes);
-  config.ranks = ranks_for(request, machine, is_moved, notes);
-  const int most_ranks = std::ranges::max(config.ranks);
-  config.link = link_for(request, most_ranks, is_moved, notes);
-  config.compute = compute_for(request, machine, most_ranks, notes);
-  // Over an emulated link, a run skips these settings with any NCCL.
-  if (machine.gpus && !config.link)
+  if (request.flags.link == LinkFlag::kReal && (request.link || request.networks)) {
+    use_real_link(request, machine, config, notes);
+  } else if (request.networks) {
+    use_named_networks(request, machine, config, notes);
+  } else {
+    const bool is_moved = is_moved_to_gpus(request, machine, notes);
+    config.ranks = ranks_for(request, machine, is_moved, notes);
+    config.link = link_for(request, std::ranges::max(config.ranks), is_moved, notes);
+  }
+  config.compute = compute_for(request, machine, config.most_running_ranks(), notes);
+  // On a single GPU's emulated link, a run skips these settings with any NCCL.
+  if (machine.gpus && !(config.link && config.link->ranks > 0))
     config.nccl_sweep = supported_sweep(request, *machine.gpus, notes);
   config.nvtx = request.nvtx.value_or(RangeLevel::kOff);
   config.is_profiled = !request.nvtx && machine.is_under_profiler;

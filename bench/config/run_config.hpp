@@ -13,6 +13,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <algorithm>
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -50,7 +51,7 @@ struct ConfigVocabulary {
   /// An optional callback that throws InputError if a compressor's options conflict.
   std::function<void(const ChoiceConfig&)> check_compressor{};
   std::vector<std::string> accelerators;
-  std::vector<std::string> clusters;  ///< Used only by simulation configs.
+  std::vector<std::string> clusters;
   std::vector<std::string> devices;
   std::vector<std::string> collectives;
   /// The ids that `strategies: all` expands to, in order. If this is empty, it expands to all keys
@@ -82,7 +83,19 @@ struct WorkloadConfig {
   /// The time of one all-reduce of all uncompressed gradients that the job shall have, divided by
   /// its backward pass. An entry with a list of values is read as one workload for each.
   std::optional<double> comm_ratio{};
+  std::int64_t batch_on_gpus = 0;  ///< If it is not 0, use_batches_of() puts it in `batch` on GPUs.
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
+};
+
+/// Gives each workload the batch of this device, and leaves it no other.
+void use_batches_of(DeviceKind device, std::vector<WorkloadConfig>& workloads);
+
+/// The networks that `link` names. Its lists combine as in a simulation.
+struct NamedNetworks {
+  std::vector<std::string> clusters{};  ///< ids in configs/clusters, or absolute paths
+  std::vector<double> bandwidths_gbps{};
+  std::vector<double> latencies_us{};  ///< of one message
+  friend bool operator==(const NamedNetworks&, const NamedNetworks&) = default;
 };
 
 /// Specifies how the jobs of a config reach their `comm_ratio`.
@@ -114,7 +127,7 @@ struct RunKeys {
     double gbps = 0;  ///< The bandwidth in Gbit/s, from kLeastGbps to kMostGbps.
     /// The world size that a single GPU emulates, at least 2. With 0, the running ranks count.
     int ranks = 0;
-    /// Whether ranks on several hosts use their real network instead. Otherwise they are rejected.
+    /// Whether ranks on several hosts use their real network instead.
     bool only_on_one_host = false;
     /// Whether a job with a ratio and real GEMMs on a GPU takes the batch that reaches
     /// `min_backward`, and gets the rate that gives the ratio, even one above `gbps`.
@@ -123,7 +136,11 @@ struct RunKeys {
     bool only_on_one_gpu = false;
     friend bool operator==(const Link&, const Link&) = default;
   };
-  std::optional<Link> link;  ///< Without it, the real network is measured.
+  /// A config has at most one of these two. Without either, the real network is measured.
+  std::optional<Link> link;
+  std::optional<NamedNetworks> networks;
+  /// On named networks, the processes that stand for each job's ranks. It is no key.
+  int processes = 0;
   /// Settings of NCCL. A CTA is a CUDA thread block.
   struct Nccl {
     static constexpr int kMostCtas = 64;
@@ -194,6 +211,21 @@ struct RunConfig : RunKeys {
   /// Whether this process emits the ranges of its buckets because a profiler watches it, although
   /// nobody chose `nvtx`. It is no key, and may differ between ranks.
   bool is_profiled = false;
+
+  /// Returns the number of ranks of each job. Fewer processes may stand for them.
+  [[nodiscard]] std::vector<int> job_ranks() const {
+    return link && link->ranks > 0 ? std::vector{link->ranks} : ranks;
+  }
+  /// Returns how many processes run a job of this many ranks.
+  [[nodiscard]] int running_ranks(int of_job) const {
+    if (networks) return std::min(of_job, processes);
+    return link && link->ranks > 0 ? 1 : of_job;
+  }
+  [[nodiscard]] int most_running_ranks() const {
+    return running_ranks(*std::max_element(ranks.begin(), ranks.end()));
+  }
+  /// Returns whether collectives are held to the times of a modeled network.
+  [[nodiscard]] bool holds_collectives() const { return link || networks; }
 
   friend bool operator==(const RunConfig&, const RunConfig&) = default;
 };

@@ -16,6 +16,7 @@ json workload_json(const WorkloadConfig& workload) {
   if (!workload.file.empty()) object = {{"file", workload.file.string()}};
   if (workload.comm_ratio) object["comm_ratio"] = *workload.comm_ratio;
   if (!object.contains("model")) return object;
+  if (workload.batch_on_gpus > 0) object["batch_on_gpus"] = workload.batch_on_gpus;
   if (workload.image_size > 0) object["image_size"] = workload.image_size;
   if (workload.sequence_length > 0) object["sequence_length"] = workload.sequence_length;
   if (!workload.arithmetic.empty()) object["arithmetic"] = workload.arithmetic;
@@ -39,6 +40,14 @@ json link_json(const RunConfig::Link& link) {
   if (link.only_on_one_host) object["only_on_one_host"] = true;
   if (link.only_on_one_gpu) object["only_on_one_gpu"] = true;
   if (link.follows_batch) object["follows_batch"] = true;
+  return object;
+}
+
+json link_json(const NamedNetworks& networks) {
+  json object = json::object();
+  if (!networks.clusters.empty()) object["clusters"] = networks.clusters;
+  if (!networks.bandwidths_gbps.empty()) object["bandwidths_gbps"] = networks.bandwidths_gbps;
+  if (!networks.latencies_us.empty()) object["network_latency_us"] = networks.latencies_us;
   return object;
 }
 
@@ -131,6 +140,7 @@ json to_json(const RunConfig& config) {
     object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
   }
   if (config.link) object["link"] = detail::link_json(*config.link);
+  if (config.networks) object["link"] = detail::link_json(*config.networks);
   if (config.nccl) object["nccl"] = nccl_json(*config.nccl);
   if (!config.nccl_sweep.empty()) {
     object["nccl_sweep"] = detail::json_list(config.nccl_sweep, nccl_json);

@@ -125,7 +125,10 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   if (auto node = root.find("compute_on_gpus"))
     request.compute_on_gpus = read_compute(*node, directory, vocabulary);
   request.ratio_rule = detail::read_ratio_rule(root);
-  if (auto node = root.find("link")) request.link = read_link(*node, request.ratio_rule);
+  if (auto node = root.find("link")) {
+    request.networks = detail::read_networks(*node, directory, vocabulary);
+    if (!request.networks) request.link = read_link(*node, request.ratio_rule);
+  }
   if (auto node = root.find("nccl")) request.nccl = settled(*node, read_nccl(*node));
   if (auto node = root.find("nccl_sweep")) {
     request.nccl_sweep = read_nccl_sweep(*node, root.find("nccl"));
@@ -180,15 +183,22 @@ void check_case_count(const RunRequest& request) {
     pairs +=
         (own == request.strategies_by_compressor.end() ? request.strategies : own->second).size();
   }
+  double networks = 1;
+  if (const auto& named = request.networks) {
+    for (const std::size_t count :
+         {named->clusters.size(), named->bandwidths_gbps.size(), named->latencies_us.size()})
+      networks *= static_cast<double>(std::max<std::size_t>(count, 1));
+  }
   // The product could overflow an integer, and a double is exact enough to compare with the limit.
   const double cases = static_cast<double>(request.workloads.size()) * static_cast<double>(pairs) *
                        static_cast<double>(std::max<std::size_t>(world_sizes, 1)) *
-                       static_cast<double>(1 + request.nccl_sweep.size());
+                       static_cast<double>(1 + request.nccl_sweep.size()) * networks;
   if (cases > kMaxCases) {
     throw InputError(
-        fmt::format("workloads x strategies x compressors x ranks{} make {} cases, expected at "
+        fmt::format("workloads x strategies x compressors x ranks{}{} make {} cases, expected at "
                     "most {}; split the config",
-                    request.nccl_sweep.empty() ? "" : " x settings of NCCL", cases, kMaxCases));
+                    request.nccl_sweep.empty() ? "" : " x settings of NCCL",
+                    request.networks ? " x networks" : "", cases, kMaxCases));
   }
 }
 
@@ -230,6 +240,12 @@ RunConfig::Link detail::read_link(const Node& node, const RatioRule& rule) {
                           excerpt(node.text())));
   }
   node.allow_keys(keys_inside("link"));
+  for (const auto& [key, other] :
+       {std::pair("a_us", "network_latency_us"), {"gbps", "bandwidths_gbps"}}) {
+    if (const auto value = node.find(key); value && value->is_list())
+      value->fail(
+          fmt::format("`{}` takes one number: for a list, name networks with `{}`", key, other));
+  }
   RunConfig::Link link{
       node.at("a_us").as_number(0, RunConfig::Link::kMostUs),
       node.at("gbps").as_number(RunConfig::Link::kLeastGbps, RunConfig::Link::kMostGbps)};
@@ -243,6 +259,47 @@ RunConfig::Link detail::read_link(const Node& node, const RatioRule& rule) {
           "the batch is the one that reaches `min_backward`: add that, or leave this out");
   }
   return link;
+}
+
+std::optional<NamedNetworks> detail::read_networks(const Node& node,
+                                                   const std::filesystem::path& directory,
+                                                   const ConfigVocabulary& vocabulary) {
+  if (!node.is_map()) return std::nullopt;
+  node.allow_keys(keys_inside("link"));
+  std::size_t naming_keys = 0;
+  const auto values = [&](const char* key, const char* what, const auto& read) {
+    const auto found = node.find(key);
+    if (!found) return std::vector<decltype(read(node))>();
+    ++naming_keys;
+    return found->is_list() ? read_distinct(*found, what, read) : std::vector{read(*found)};
+  };
+  using Limits = RunConfig::Link;
+  const NamedNetworks networks{
+      .clusters = values("clusters", "cluster",
+                         [&](const Node& one) {
+                           return id_or_file(one, "cluster", vocabulary.clusters, directory);
+                         }),
+      .bandwidths_gbps = values(
+          "bandwidths_gbps", "bandwidth",
+          [](const Node& one) { return one.as_number(Limits::kLeastGbps, Limits::kMostGbps); }),
+      .latencies_us = values("network_latency_us", "latency",
+                             [](const Node& one) { return one.as_number(0, Limits::kMostUs); })};
+  if (naming_keys == 0) return std::nullopt;
+  if (naming_keys < node.as_map().size()) {
+    node.fail(
+        "expected either `a_us` and `gbps` with their options, or networks by `clusters`, "
+        "`bandwidths_gbps` and `network_latency_us`: leave out the keys of one form");
+  }
+  if (networks.clusters.empty() && networks.bandwidths_gbps.empty())
+    node.fail("a latency alone names no network: add `bandwidths_gbps` or `clusters`");
+  return networks;
+}
+
+void use_batches_of(DeviceKind device, std::vector<WorkloadConfig>& workloads) {
+  for (WorkloadConfig& workload : workloads) {
+    const std::int64_t on_gpus = std::exchange(workload.batch_on_gpus, 0);
+    if (on_gpus > 0 && is_gpu(device)) workload.batch = on_gpus;
+  }
 }
 
 RatioRule detail::read_ratio_rule(const Node& root) {

@@ -29,6 +29,9 @@ struct RankChoice {
   [[nodiscard]] bool is_all() const { return numbers.empty(); }
 };
 
+/// What --link gave: nothing, a latency and a rate, or the word `real`.
+enum class LinkFlag { kNone, kEmulated, kReal };
+
 /// The flags that mean more than a new value of their key.
 struct RunFlags {
   /// --device. It moves a config for CPUs to all GPUs, and takes it off its emulated link.
@@ -38,6 +41,7 @@ struct RunFlags {
   std::vector<int> swept_ranks{};  ///< --ranks with several numbers
   /// --arithmetic. It is the precision if the layers are real, and otherwise has no effect here.
   std::optional<Precision> arithmetic{};
+  LinkFlag link = LinkFlag::kNone;
 };
 
 /// What nobody named is empty, if its default depends on the device, the machine or the workloads.

@@ -100,7 +100,7 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
       node->fail(fmt::format("`{}` goes with `clusters`, which is missing here", key));
     }
   }
-  if (config.link) return;
+  if (config.predicts_replay()) return;
   const Node workloads = root.at("workloads");
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
     if (!config.workloads[i].profile.empty()) continue;
@@ -130,14 +130,17 @@ void read_costs(const Node& root, const ConfigVocabulary& vocabulary, SimulateCo
 // its own keys for them.
 void read_replay(const Node& root, const std::filesystem::path& directory,
                  const ConfigVocabulary& vocabulary, SimulateConfig& config) {
-  config.link = detail::read_link(root.at("link"), config.ratio_rule);
+  config.networks = detail::read_networks(root.at("link"), directory, vocabulary);
+  if (!config.networks) config.link = detail::read_link(root.at("link"), config.ratio_rule);
   const auto ranks = root.find("ranks");
   config.ranks =
       !ranks || detail::is_all(*ranks) ? std::vector{kDefaultRanks} : detail::read_ranks(*ranks);
-  if (config.link->ranks > 0) config.ranks = {config.link->ranks};
+  if (config.link && config.link->ranks > 0) config.ranks = {config.link->ranks};
   const auto node = root.find("compute");
   const ComputeRequest compute =
       node ? detail::read_compute(*node, directory, vocabulary) : ComputeRequest();
+  // Real layers are predicted with a GPU's times.
+  if (compute.mode != ComputeMode::kGemm) use_batches_of(DeviceKind::kCpu, config.workloads);
   if (config.accelerator_names.empty())
     config.accelerator_names =
         config.accelerators = {compute.accelerator.value_or(RunConfig::Compute().accelerator)};
@@ -183,12 +186,32 @@ SimulateConfig config_without_hardware(const Node& root, const std::filesystem::
   const bool also_runs = root.is_map() && !keys_only_for(ConfigReader::kRun, root).empty();
   check_config_keys(also_runs ? ConfigReader::kRun : ConfigReader::kSimulate, root);
   SimulateConfig config = read_jobs(root, source, vocabulary);
+  use_batches_of(DeviceKind::kCuda, config.workloads);
   config.ratio_rule = {.of_compressed = config.ratio_rule.of_compressed};
   // The compressors cost what they would in a run on GPUs.
   const auto compute = root.find(root.find("compute_on_gpus") ? "compute_on_gpus" : "compute");
   if (compute && !config.compressor_costs)
     config.compressor_costs = compute->find("compressor_costs");
   return config;
+}
+
+void use_networks(SimulateConfig& config, const NamedNetworks& networks) {
+  config.clusters = networks.clusters;
+  config.bandwidths_gbps = networks.bandwidths_gbps;
+  const std::vector<double>& latencies = networks.latencies_us;
+  if (networks.clusters.empty() || !latencies.empty()) config.hardware.emplace();
+  if (!latencies.empty()) config.hardware.value().network_latency_us = latencies.front();
+  if (latencies.size() > 1) config.latencies_us = latencies;
+  config.root.reset();  // These keys stand elsewhere in its file, so errors get no line.
+}
+
+void check_suits_named_networks(const std::filesystem::path& source, const std::string& workload,
+                                bool has_ratio, bool has_own_costs) {
+  if (!has_ratio && !has_own_costs) return;
+  throw InputError(fmt::format(
+      "{}: workload '{}' has {}, which does not go with named networks: leave out one of them",
+      source.string(), workload,
+      has_ratio ? "a `comm_ratio`" : "a profile with its own costs of collectives"));
 }
 
 void use_strategies_by_compressor(SimulateConfig& config, const ConfigVocabulary& vocabulary) {
@@ -208,6 +231,7 @@ SimulateConfig simulate_config_from(const Node& root, const std::filesystem::pat
   const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
   SimulateConfig config = read_jobs(root, source, vocabulary);
   if (simulates_link(root)) read_replay(root, directory, vocabulary, config);
+  use_batches_of(DeviceKind::kCuda, config.workloads);
   read_clusters_and_ranks(root, directory, vocabulary, config);
   return detail::with_location(root.at("workloads"), "", [&] {
     check_case_count(config);
@@ -249,7 +273,8 @@ nlohmann::json to_json(const SimulateConfig& config) {
   }
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
   if (config.link) object["link"] = detail::link_json(*config.link);
-  if (!config.uses_own_costs() || config.link) object["ranks"] = config.ranks;
+  if (config.networks) object["link"] = detail::link_json(*config.networks);
+  if (!config.uses_own_costs() || config.predicts_replay()) object["ranks"] = config.ranks;
   if (config.hardware) object["hardware"] = to_json(*config.hardware);
   if (!config.latencies_us.empty()) object["hardware"]["network_latency_us"] = config.latencies_us;
   if (config.measured != MeasuredSteps{}) object["measured"] = to_json(config.measured);
@@ -274,6 +299,11 @@ void check_case_count(const SimulateConfig& config) {
   std::size_t strategies = config.strategies.size();
   for (const auto& [id, own] : config.strategies_by_compressor)
     strategies = std::max(strategies, own.size());
+  if (config.networks && config.uses_own_costs()) {
+    SimulateConfig described = config;
+    use_networks(described, *config.networks);
+    return check_case_count(described);
+  }
   const double cases =
       static_cast<double>(workloads) * at_least_one(config.clusters.size()) *
       at_least_one(config.bandwidths_gbps.size()) * at_least_one(config.latencies_us.size()) *

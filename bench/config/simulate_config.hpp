@@ -110,6 +110,8 @@ struct SimulateConfig {
   /// The emulated link of a run config without clusters. It gives its costs, for each of `ranks`,
   /// to the workloads that have none, so that the simulation predicts the replay.
   std::optional<RunConfig::Link> link{};
+  /// The same for a run on named networks.
+  std::optional<NamedNetworks> networks{};
   /// By a compressor's id, the strategies that it has instead of `strategies`. It is empty until
   /// use_strategies_by_compressor() is called.
   std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
@@ -118,7 +120,15 @@ struct SimulateConfig {
 
   /// Returns whether there is no cluster, so that the costs are the profiles' own or the link's.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }
+  [[nodiscard]] bool predicts_replay() const { return link || networks; }
 };
+
+/// Makes these the clusters, bandwidths and latencies that the config simulates.
+void use_networks(SimulateConfig& config, const NamedNetworks& networks);
+/// Throws InputError for a workload with a ratio or with its own costs of collectives, because
+/// these would replace the named networks' costs.
+void check_suits_named_networks(const std::filesystem::path& source, const std::string& workload,
+                                bool has_ratio, bool has_own_costs);
 
 /// Returns kFsdp if `fsdp` is the only strategy, or if all of its entries have options.
 [[nodiscard]] DataParallelism implied_parallelism(const std::vector<ChoiceConfig>& strategies);

@@ -205,6 +205,38 @@ const Measurement* Cluster::measurement(Collective collective, int ranks) const 
   return nullptr;
 }
 
+namespace {
+
+std::optional<CollectiveCost> CollectiveCosts::*member_for(Collective collective) {
+  switch (collective) {
+    case Collective::kAllGather:
+      return &CollectiveCosts::all_gather;
+    case Collective::kReduceScatter:
+      return &CollectiveCosts::reduce_scatter;
+    case Collective::kAllToAll:
+      return &CollectiveCosts::all_to_all;
+    case Collective::kAllReduce:
+      break;
+  }
+  return &CollectiveCosts::all_reduce;
+}
+
+}  // namespace
+
+std::optional<CollectiveCost>& cost_of(CollectiveCosts& costs, Collective collective) {
+  return costs.*member_for(collective);
+}
+
+const std::optional<CollectiveCost>& cost_of(const CollectiveCosts& costs, Collective collective) {
+  return costs.*member_for(collective);
+}
+
+std::string network_title(const std::string& cluster, double gbps,
+                          std::optional<double> latency_us) {
+  if (gbps <= 0) return cluster;
+  return fmt::format("{} at {:.6g} Gbit/s and {:.6g} us", cluster, gbps, latency_us.value_or(0));
+}
+
 CollectiveCosts costs_of(const Cluster& cluster, int ranks) {
   if (ranks < 1) {
     throw InputError(

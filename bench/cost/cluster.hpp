@@ -28,6 +28,10 @@ struct CollectiveCosts {
   friend bool operator==(const CollectiveCosts&, const CollectiveCosts&) = default;
 };
 
+[[nodiscard]] std::optional<CollectiveCost>& cost_of(CollectiveCosts& costs, Collective collective);
+[[nodiscard]] const std::optional<CollectiveCost>& cost_of(const CollectiveCosts& costs,
+                                                           Collective collective);
+
 /// Replaces the profile's number of ranks and all of its collective costs.
 void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs);
 
@@ -95,6 +99,10 @@ struct Cluster {
 /// InputError if the bandwidth is not above 0, or if the cluster has published linear costs or
 /// measurements.
 [[nodiscard]] Cluster with_bandwidth(Cluster cluster, double gbps);
+
+/// Names a network in messages: "ethernet_10g at 10 Gbit/s and 30.3 us". A rate of 0 is unknown.
+[[nodiscard]] std::string network_title(const std::string& cluster, double gbps,
+                                        std::optional<double> latency_us);
 
 /// Returns the network's rate in Gbit/s before any limit of TCP. Without links, it is the highest
 /// bus bandwidth of the cluster's costs. It is 0 without a network.

@@ -33,7 +33,7 @@ std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
        "'nccl_sweep' does not go with 'device: cpu', which has Gloo: leave it out"},
       {config.graphs, "'graphs' does not go with 'device: cpu': leave it out"},
       {config.activity, "'activity' does not go with 'device: cpu': leave it out"},
-      {emulates_ranks(config),
+      {config.link && config.link->ranks > 0,
        "in 'link', 'ranks' is for a single GPU that stands for several: with 'device: cpu' write "
        "how many ranks to run as 'ranks' of the config itself"},
   };
@@ -42,13 +42,17 @@ std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
 std::vector<RuleCheck> check_gpu_settings(const RunConfig& config) {
   const RunConfig::Nccl nccl = config.nccl.value_or(RunConfig::Nccl{});
   const bool group_call = nccl.merge == MergeMode::kGroupCall;
+  const bool has_one_network =
+      !config.networks ||
+      std::max({config.networks->clusters.size(), config.networks->bandwidths_gbps.size(),
+                config.networks->latencies_us.size()}) == 1;
   const std::size_t sets =
       config.workloads.size() * config.ranks.size() * config.compressors.size();
   return {
-      {config.link && (config.link->ranks == 0 || config.ranks != std::vector<int>{1}),
-       "a 'link' is emulated on GPUs only where a single one stands for several, expected "
-       "'ranks: [1]' and in 'link' how many, such as 'ranks: 8'"},
-      {config.link && !can_be_emulated(nccl),
+      {config.link && (config.link->ranks > 0) != (config.ranks == std::vector<int>{1}),
+       "in 'link', 'ranks' says for how many a single GPU stands: give it with 'ranks: [1]', as in "
+       "'ranks: 8', and leave it out on several GPUs"},
+      {emulates_ranks(config) && !can_be_emulated(nccl),
        "over an emulated 'link' NCCL sends nothing: of 'nccl' only max_ctas and merge can be set"},
       {config.compute.mode == ComputeMode::kTimed && config.compute.precision != Precision::kFp32,
        "'precision' applies only to real GEMMs: add 'mode: gemm' to 'compute', or leave it out"},
@@ -66,7 +70,7 @@ std::vector<RuleCheck> check_gpu_settings(const RunConfig& config) {
       {config.graphs && compresses(config.compressors),
        "'graphs' repeat the same work, but that of compressors changes with each iteration: leave "
        "one of them out"},
-      {config.activity && sets > 1,
+      {config.activity && (sets > 1 || !has_one_network),
        "'activity' slows down what is measured after it: leave it out, or run a single model, "
        "number of ranks and compressor at a time"},
   };
@@ -87,10 +91,12 @@ std::vector<RuleCheck> check_gpu_rules(const RunConfig& config) {
 
 }  // namespace
 
-bool emulates_ranks(const RunConfig& config) { return config.link && config.link->ranks > 0; }
+bool emulates_ranks(const RunConfig& config) {
+  return config.networks ? config.most_running_ranks() == 1 : config.link && config.link->ranks > 0;
+}
 
 bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks) {
-  return config.link ? can_be_emulated(nccl) : ranks > 1;
+  return emulates_ranks(config) ? can_be_emulated(nccl) : ranks > 1;
 }
 
 std::int64_t swept_settings(const RunConfig& config, int ranks) {

@@ -30,7 +30,7 @@ struct DeviceRules {
 /// support.
 void check_device_rules(const RunConfig& config);
 
-/// Returns whether a single GPU stands for several ranks on the config's emulated link.
+/// Returns whether a single process stands for all ranks, so that no library sends anything.
 [[nodiscard]] bool emulates_ranks(const RunConfig& config);
 
 /// Returns whether a setting of `nccl_sweep` can have an effect on this many ranks, and is

@@ -272,8 +272,7 @@ const std::vector<ChoiceConfig>& strategies_of(const RunConfig& config,
 
 std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload& loaded) {
   std::vector<std::string> notes = loaded.cases.value_or(ProfileCases{}).notes;
-  for (const int started : config.ranks) {
-    const int ranks = emulates_ranks(config) ? config.link->ranks : started;
+  for (const int ranks : config.job_ranks()) {
     if (!loaded.costs.all_reduce || loaded.profile.ranks.value_or(ranks) == ranks) continue;
     notes.push_back(fmt::format(
         "its costs are those of {}, so plans and predictions for {} are off: calibrate on as many",

@@ -5,6 +5,7 @@
 
 #include "bench/config/resolve_config.hpp"
 #include "bench/cost/cluster.hpp"
+#include "bench/loaders/job_network.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/strategy_command.hpp"
 #include "bench/plan/comm_ratio.hpp"
@@ -43,6 +44,8 @@ struct LoadedWorkload {
   std::map<std::pair<int, std::string>, StoredSet> stored{};
   /// It has only the request, until the run has calibrated its link.
   std::optional<RatioFit> ratio{};
+  /// On named networks, each of them has its own job, and one rank has a job without any.
+  std::optional<JobNetwork> network{};
 
   /// Returns null if there is no such set.
   [[nodiscard]] const StoredSet* stored_set(int ranks, const ChoiceConfig& compressor) const;
@@ -59,7 +62,13 @@ struct LoadedWorkload {
 };
 
 [[nodiscard]] inline JobKey key_of(const LoadedWorkload& job, int ranks) {
-  return job_key(job.workload.name, job.workload.batch, job.ratio, ranks);
+  JobKey key = job_key(job.workload.name, job.workload.batch, job.ratio, ranks);
+  if (job.network) {
+    key.cluster = job.network->cluster;
+    key.gbps = job.network->gbps;
+    key.latency_us = job.network->latency_us;
+  }
+  return key;
 }
 
 /// Loads one workload. A built-in model gets its times from `accelerator`, which is an id or a

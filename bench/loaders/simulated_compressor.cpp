@@ -24,8 +24,7 @@ std::optional<CompressorCost> simulated_compressor_cost(const RunConfig& config,
     return found->second;
   const Accelerator gpu = load_accelerator(config.compute.accelerator, accelerators_directory());
   return modeled_cost(compressor_spec(compressor.id, compressor.options),
-                      loaded.workload.grad_dtype,
-                      std::max(ranks, config.link ? config.link->ranks : 0),
+                      loaded.workload.grad_dtype, ranks,
                       {gpu.name, gpu.memory_bytes_per_s * gpu.bandwidth_fraction});
 }
 

@@ -44,6 +44,7 @@ ConfigVocabulary vocabulary() {
     }
     return to_json(costs).value("compressors", nlohmann::json::object()).dump();
   };
+  words.clusters = cluster_ids(clusters_directory());
   words.devices = device_ids();
   for (const DeviceRules& device : device_rules())
     words.collectives.emplace_back(device.collective);
@@ -53,7 +54,7 @@ ConfigVocabulary vocabulary() {
 ConfigVocabulary simulation_vocabulary() {
   ConfigVocabulary words = vocabulary();
   words.all_strategies = strategy_ids();
-  words.clusters = cluster_ids(clusters_directory());
+
   return words;
 }
 

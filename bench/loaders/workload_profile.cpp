@@ -40,6 +40,12 @@ Profile make_profile(const Workload& workload, int ranks, const CollectiveCosts&
   return profile;
 }
 
+RunConfig::Link with_waits(RunConfig::Link link, const LinkWaits& waits) {
+  link.a_us += waits.latency_ns / 1e3;
+  link.gbps /= 1 + waits.ns_per_byte * link.gbps / 8;
+  return link;
+}
+
 CollectiveCosts nominal_costs(const RunConfig::Link& link, int ranks) {
   const auto cost = [&](Collective collective) {
     return CollectiveCost{

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bench/config/run_config.hpp"
+#include "bench/core/link_waits.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/profile.hpp"
 #include "workloads/workload.hpp"
@@ -19,5 +20,7 @@ namespace mergewise {
 
 /// Returns the costs of a ring over a link that has exactly this latency and rate.
 [[nodiscard]] CollectiveCosts nominal_costs(const RunConfig::Link& link, int ranks);
+/// Returns the link whose own times include these waits.
+[[nodiscard]] RunConfig::Link with_waits(RunConfig::Link link, const LinkWaits& waits);
 
 }  // namespace mergewise

@@ -19,8 +19,8 @@ struct JobKey {
   std::optional<double> requested_ratio{};
   std::string counted_compressor{};
   int ranks = 1;
-  /// Only a simulated job has these.
-  std::string accelerator{};
+  std::string accelerator{};  ///< Only a simulated job has it.
+  /// A simulated job has these, and so does a measured one on a named network.
   std::string cluster{};
   double gbps = 0;
   std::optional<double> latency_us{};

@@ -3,6 +3,7 @@
 
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/cluster.hpp"
 #include "bench/plan/deferral.hpp"
 
 #include <fmt/format.h>
@@ -25,14 +26,25 @@ std::string workload_label(const CaseRecord& record) {
   return label + ", " + name_of(record.job.grad_dtype) + " gradients";
 }
 
+std::string ranks_text(const JobRecord& job) {
+  const bool has_stand_ins = job.running_ranks > 0 && job.running_ranks < job.ranks;
+  return counted(job.ranks, "rank") +
+         (has_stand_ins ? fmt::format(" ({} running)", job.running_ranks) : "");
+}
+
+std::string ranks_and_network(const JobRecord& job) {
+  std::string text = ranks_text(job);
+  const double gbps = job.one_node ? 0 : job.gbps;
+  if (job.running_ranks > 0 && !job.cluster.empty())
+    return text + ", modeled " + network_title(job.cluster, gbps, job.latency_us);
+  if (!job.cluster.empty()) text += ", " + job.cluster;
+  return gbps > 0 ? text + fmt::format(" at {:.6g} Gbit/s", gbps) : text;
+}
+
 std::string setting_label(const CaseRecord& record) {
   std::string text = workload_label(record);
   if (!record.job.accelerator.empty()) text += ", on " + record.job.accelerator;
-  text += ", " + counted(record.job.ranks, "rank");
-  if (!record.job.cluster.empty()) text += ", " + record.job.cluster;
-  if (record.job.gbps > 0 && !record.job.one_node)
-    text += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
-  return text;
+  return text + ", " + ranks_and_network(record.job);
 }
 
 std::string case_name(const CaseRecord& record, const CaseRow& row) {
@@ -63,8 +75,15 @@ std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& v
   if (record.job.ratio_fit) name += fmt::format(" at ratio {}", record.job.ratio_fit->requested);
   if (differs(&JobRecord::accelerator)) name += " on " + record.job.accelerator;
   if (differs(&JobRecord::ranks)) name += " with " + counted(record.job.ranks, "rank");
+  if (record.job.cluster.empty()) return name;
   if (differs(&JobRecord::cluster)) name += " of " + record.job.cluster;
   if (differs(&JobRecord::gbps)) name += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
+  const bool latencies = std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
+    const JobRecord& other = cases[ranking.cases.front()].job;
+    return other.cluster == record.job.cluster && other.latency_us != record.job.latency_us;
+  });
+  if (latencies && record.job.running_ranks > 0)
+    name += fmt::format(" with {:.6g} us", record.job.latency_us.value_or(0));
   return name;
 }
 
@@ -265,8 +284,7 @@ std::string bound_lines(std::span<const CaseRecord> cases, std::span<const JobRa
       return is_bounded(cases[index]) && cases[index].planned.needs != PlanNeeds::kDdp;
     });
     const bool matters = text.empty() || ranking.compressor == "none" || goes_beyond_ddp;
-    if (matters && (first.job.ranks > 1 || first.timed.link))
-      text += bound_line(ranking.bound_ns, ranking.compressor);
+    if (matters && first.job.ranks > 1) text += bound_line(ranking.bound_ns, ranking.compressor);
   }
   return text;
 }

@@ -52,6 +52,10 @@ namespace mergewise {
 [[nodiscard]] std::string options_text(const Options& options);
 [[nodiscard]] std::string tuned_text(const CaseRow& row);
 
+/// Returns "64 ranks", or "64 ranks (2 running)" if fewer processes stood for them.
+[[nodiscard]] std::string ranks_text(const JobRecord& job);
+/// Returns that with the job's network, if it names one.
+[[nodiscard]] std::string ranks_and_network(const JobRecord& job);
 /// Both return the cell of a table, which is "-" if the value is unknown.
 [[nodiscard]] std::string buckets_text(const CaseRow& row);
 [[nodiscard]] std::string hidden_text(const CaseRow& row);

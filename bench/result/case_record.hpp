@@ -36,9 +36,9 @@ inline constexpr const char* kUnswept = "unchanged";
 
 /// What the emulated link did in a case.
 struct LinkRecord {
-  double a_us = 0;
+  double a_us = 0;  ///< On a named network, these two describe its all-reduce among `ranks`.
   double gbps = 0;
-  int ranks = 1;  ///< The ranks on the link. One GPU may emulate several.
+  int ranks = 1;  ///< those of the job
   std::int64_t collectives = 0;
   std::int64_t overran = 0;
   /// At most this much of the median step is due to collectives that ended late.
@@ -127,8 +127,10 @@ struct JobRecord {
   std::string times_from{};             ///< the source of the layer times
   std::optional<RatioFit> ratio_fit{};  ///< only if the config asks for a ratio
   int ranks = 1;
-  /// Only a simulated job has the members below.
-  std::string accelerator{};           ///< whose layer times these are, if they were modeled
+  int running_ranks = 0;      ///< the processes that ran, and stood for `ranks`; 0 in a simulation
+  int accumulation = 0;       ///< the micro-batches of a step; 0 if an older result does not tell
+  std::string accelerator{};  ///< Simulated: whose layer times these are, if they were modeled.
+  /// A simulated job has the members below, and so does a measured one on a named network.
   std::string cluster{};               ///< its id
   double gbps = 0;                     ///< of the cluster's network; 0 where unknown
   std::optional<double> latency_us{};  ///< of one message on that network
@@ -226,6 +228,8 @@ struct Timing {
   std::vector<std::size_t> rounds{};      ///< the number of samples in each; empty if unknown
   std::size_t block = 1;  ///< The samples in a block of the summary's bootstrap, as in the config.
   std::optional<Summary> summary{};
+  /// The step of compute alone in each of those rounds, if it is the base of the efficiency.
+  std::vector<Nanoseconds> compute_alone_rounds_ns{};
   std::string stopped{};       ///< "target", "max", "budget", "signal"
   std::string communicator{};  ///< a description for display
   std::optional<LinkRecord> link{};
@@ -268,6 +272,11 @@ struct CaseRecord {
 
 [[nodiscard]] JobKey key_of(const JobRecord& job);
 [[nodiscard]] SetKey set_key_of(const CaseRecord& record);
+
+/// Returns whether the case's collectives were held to a named network, or predicts such a case.
+[[nodiscard]] inline bool is_on_named_network(const CaseRecord& record) {
+  return record.outcome.flags.has(Flag::kLinkEmulated) && !record.job.cluster.empty();
+}
 
 [[nodiscard]] std::size_t count_with(std::span<const CaseRecord> cases, CaseStatus status);
 

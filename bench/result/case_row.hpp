@@ -20,6 +20,14 @@ namespace mergewise {
 enum class CaseStatus { kOk, kPartial, kFailed, kSkipped };
 [[nodiscard]] const char* name_of(CaseStatus status);  ///< "ok", "partial", "failed", "skipped"
 
+/// A figure with the ends of its 95 % interval. A prediction has no ends. A case that is
+/// `machine_bound` has only the lower one.
+struct Estimate {
+  std::optional<double> value{};
+  std::optional<double> low{};
+  std::optional<double> high{};
+};
+
 struct CaseRow {
   /// The strategy, with the options that tell it from others of its job and compressor.
   std::string label;
@@ -55,6 +63,9 @@ struct CaseRow {
   /// The means of its job's step without communication, and of its job's ratio.
   std::optional<Nanoseconds> compute_alone_ns{};
   std::optional<double> comm_ratio{};
+  Estimate efficiency{};  ///< the step of one rank divided by this step
+  Estimate speedup{};     ///< the efficiency times the ranks
+  Estimate samples_per_s{};
 };
 
 }  // namespace mergewise

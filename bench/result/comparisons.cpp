@@ -29,13 +29,13 @@ CaseIndices with_intervals(std::span<const CaseRecord> cases, const CaseIndices&
 
 // The samples are compared in pairs only if the cases have the same compressor, because only then
 // were their blocks interleaved.
+MeasuredTimes measured_times(const CaseRecord& record) {
+  return {record.timed.summary.value(),
+          split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)};
+}
+
 Ratio case_ratio(const CaseRecord& over, const CaseRecord& under) {
-  const auto times = [](const CaseRecord& record) {
-    return MeasuredTimes{
-        *record.timed.summary,
-        split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)};
-  };
-  return time_ratio(times(over), times(under), over.timed.block,
+  return time_ratio(measured_times(over), measured_times(under), over.timed.block,
                     over.set.compressor == under.set.compressor);
 }
 
@@ -69,6 +69,10 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
     }
   }
   return {ones, others, ratio, ordering_of(ratio, samples)};
+}
+
+Ratio ratio_across_jobs(const CaseRecord& over, const CaseRecord& under) {
+  return time_ratio(measured_times(over), measured_times(under), over.timed.block, false);
 }
 
 PlanComparison compare_cases(const CaseRecord& first, const CaseRecord& other) {

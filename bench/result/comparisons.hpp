@@ -52,4 +52,7 @@ struct PlanComparison {
 
 [[nodiscard]] nlohmann::json to_json(const PlanComparison& comparison);
 
+/// Returns the ratio of two timed cases that had no rounds in common.
+[[nodiscard]] Ratio ratio_across_jobs(const CaseRecord& over, const CaseRecord& under);
+
 }  // namespace mergewise

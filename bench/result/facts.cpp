@@ -85,6 +85,7 @@ json facts_of(const json& document) {
   for (const auto& [name, path] : {std::pair("ranks", "/setup/ranks"),
                                    {"ranks_per_host", "/setup/ranks_per_host"},
                                    {"models", "/setup/networks"},
+                                   {"link_costs", "/setup/link_costs"},
                                    {"scripts", "/setup/scripts"},
                                    {"plan_files", "/setup/plan_files"},
                                    {"nccl_network", "/environment/nccl_transport/network"},

@@ -42,15 +42,16 @@ std::filesystem::path report_file(const std::filesystem::path& result) {
          (ours ? "report" + stem.substr(kind.size()) + ".html" : stem + ".report.html");
 }
 
-void make_report(const std::filesystem::path& result,
+void make_report(const std::filesystem::path& result, const std::string& baseline,
                  const std::vector<std::filesystem::path>& directories,
                  const std::function<bool()>& stop) {
   const std::string command = find_report_command(directories);
   const auto input = std::filesystem::absolute(result);  // A leading '-' would be an option.
   const auto page = report_file(input);
   constexpr Stamp kTimeout = 600'000'000'000;
-  const ChildResult child =
-      run_program_as_child({command, "html", input, "-o", page}, {now() + kTimeout, stop});
+  std::vector<std::string> words{command, "html", input, "-o", page};
+  if (!baseline.empty()) words.push_back("--baseline=" + baseline);
+  const ChildResult child = run_program_as_child(words, {now() + kTimeout, stop});
   if (child.kind == ChildResult::Kind::kNotStarted)
     throw BackendError(not_started(command, child.code));
   // Its standard output is dropped, since ours may be JSON.

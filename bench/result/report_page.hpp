@@ -16,7 +16,7 @@ namespace mergewise {
 /// Writes report_file(result). It looks for mergewise-report in `directories` and then on PATH, and
 /// kills it after ten minutes or when `stop` returns true. Throws BackendError with advice if no
 /// report was written.
-void make_report(const std::filesystem::path& result,
+void make_report(const std::filesystem::path& result, const std::string& baseline,
                  const std::vector<std::filesystem::path>& directories,
                  const std::function<bool()>& stop);
 

@@ -178,11 +178,13 @@ void fields(auto& io, Is<JobRecord> auto& job) {
   auto workload = io.inside("workload");
   workload("name", job.model);
   workload("batch", job.batch);
+  workload("accumulation", job.accumulation, kOmit);
   workload("grad_dtype", job.grad_dtype, kOmit);
   workload("times", job.times, kOptional);
   workload("times_from", job.times_from, kOptional);
   workload.flattened("requested_comm_ratio", job.ratio_fit);
   io("ranks", job.ranks);
+  io("running_ranks", job.running_ranks, kOmit);
   io("accelerator", job.accelerator, kNull);
   io("cluster", job.cluster, kNull);
   io("gbps", job.gbps, kNull);
@@ -381,6 +383,7 @@ void fields(auto& io, Is<Timing> auto& timed) {
   io("samples_ns", timed.samples_ns);
   io("rounds", timed.rounds, kOmit);
   io("summary", timed.summary);
+  io("compute_alone_rounds_ns", timed.compute_alone_rounds_ns, kOmit);
   io("stopped", timed.stopped);
   io("communicator", timed.communicator, kNull);
   io("link", timed.link);

@@ -3,6 +3,7 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/cluster.hpp"
 #include "bench/result/facts.hpp"
 #include "bench/result/run_differences.hpp"
 
@@ -102,9 +103,14 @@ void sort_sets(std::vector<CaseRecord>& cases, const std::vector<SetKey>& order)
 }
 
 std::string block_name(const CaseRecord& record) {
+  const JobRecord& job = record.job;
   const std::string& sweep = record.choice.sweep;
-  return fmt::format("{}/{}/{}/{}{}", record.job.model, record.choice.strategy,
-                     record.set.compressor, record.job.ranks, sweep.empty() ? "" : "/" + sweep);
+  const std::string ranks = job.cluster.empty()
+                                ? std::to_string(job.running_ranks)
+                                : fmt::format("{} on {}", job.ranks,
+                                              network_title(job.cluster, job.gbps, job.latency_us));
+  return fmt::format("{}/{}/{}/{}{}", job.model, record.choice.strategy, record.set.compressor,
+                     ranks, sweep.empty() ? "" : "/" + sweep);
 }
 
 void check_same_convolutions(const Result& result, const std::string& model, std::int64_t batch,

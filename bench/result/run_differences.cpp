@@ -35,6 +35,7 @@ constexpr std::pair<std::string_view, const char*> kFactWords[]{
     {"repeats", "the repeated run"},
     {kConfigFact, "the config's"},
     {"models", "the model"},
+    {"link_costs", "the digest of the named networks' costs"},
     {"scripts", "the digest of the script of"},
     {"plan_files", "the digest of the plan in"},
     {"machine.processor", "the CPU"},

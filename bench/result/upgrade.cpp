@@ -61,7 +61,21 @@ void add_needs(json& record) {
   }
 }
 
+// `ranks` counted the processes, also where one GPU stood for more.
+void add_running_ranks(json& record) {
+  if (record.contains("running_ranks")) return;
+  record["running_ranks"] = record.at("ranks");
+  if (record.at("link").is_object()) record["ranks"] = record["link"].at("ranks");
+}
+
+void add_accumulation(json& record, const json& document) {
+  const json::json_pointer profile = json::json_pointer("/profiles") / record.value("profile", "");
+  if (document.contains(profile))
+    record.at("workload").emplace("accumulation", document[profile].value("accumulation", 1));
+}
+
 void upgrade_case(json& record, int method, bool simulated) {
+  if (!simulated) add_running_ranks(record);
   if (method < kMethodOfStoredNeeds) add_needs(record);
   if (method < kMethodOfHiddenCompression && !record.at("breakdown").is_null())
     upgrade_hidden_time(record["breakdown"]);
@@ -85,7 +99,10 @@ void upgrade(json& document) {
     upgrade_config(document["config"], method);
   if (document.value("setup", json()).is_object())
     upgrade_setup(document["setup"], document.at("cases"));
-  for (json& record : document.at("cases")) upgrade_case(record, method, simulated);
+  for (json& record : document.at("cases")) {
+    upgrade_case(record, method, simulated);
+    add_accumulation(record, document);
+  }
 }
 
 std::vector<std::filesystem::path> pooled_results(const Node& launches) {

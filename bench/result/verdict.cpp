@@ -29,6 +29,13 @@ json step_change_json(const std::optional<StepChange>& change) {
           {"verdict", name_of(change->ordering)}};
 }
 
+json estimate_json(const Estimate& estimate) {
+  if (!estimate.value && !estimate.low) return nullptr;
+  return {{"value", or_null(estimate.value)},
+          {"low", or_null(estimate.low)},
+          {"high", or_null(estimate.high)}};
+}
+
 json case_row_json(const CaseRow& row) {
   json tuned = json::object();
   for (const auto& [name, values] : row.tuned) {
@@ -59,7 +66,10 @@ json case_row_json(const CaseRow& row) {
           {"beyond_label", to_json(row.beyond_label)},
           {"default_density", or_null(row.default_density)},
           {"compute_alone_ns", or_null(row.compute_alone_ns)},
-          {"comm_ratio", or_null(row.comm_ratio)}};
+          {"comm_ratio", or_null(row.comm_ratio)},
+          {"efficiency", estimate_json(row.efficiency)},
+          {"speedup", estimate_json(row.speedup)},
+          {"samples_per_s", estimate_json(row.samples_per_s)}};
 }
 
 json ranked_strategy_json(const RankedStrategy& row) {
@@ -77,6 +87,7 @@ json ranked_case_json(const RankedCase& row) {
   out["case"] = row.index;
   out["same_plan_as"] = or_null(row.same_plan_as);
   out["step_ns"] = row.step_ns;
+  if (row.versus) out["versus"] = step_change_json(row.versus);
   out["low_ns"] = row.interval_ns ? json(row.interval_ns->low) : json();
   out["high_ns"] = row.interval_ns ? json(row.interval_ns->high) : json();
   if (row.job_change) out["job_change"] = step_change_json(row.job_change);

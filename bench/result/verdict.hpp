@@ -69,6 +69,7 @@ struct RankedCase : RankedStrategy {
   std::optional<Interval> interval_ns{};
   /// Against the ranking's `job_baseline`, where that is not its `baseline`.
   std::optional<StepChange> job_change{};
+  std::optional<StepChange> versus{};  ///< against the ranking's `versus_baseline`
   std::vector<GainCause> causes{};  ///< of a measurable gain in `change`; the largest comes first
 };
 
@@ -81,6 +82,8 @@ struct JobRanking {
   std::optional<std::size_t> baseline{};  ///< DDP's default with this compressor
   /// DDP's default without compression, or else with the job's first compressor that has one.
   std::optional<std::size_t> job_baseline{};
+  /// The case that --baseline names, with this compressor or else uncompressed.
+  std::optional<std::size_t> versus_baseline{};
   std::optional<Nanoseconds> bound_ns{};  ///< iteration_bound(), unless a measured step beat it
   std::optional<double> bound_change{};   ///< against the prediction for `baseline`
   /// The fastest plan comes first, and cases with one plan stand together. Cases that exceed the
@@ -157,6 +160,8 @@ struct StrategyVerdict {
   std::vector<Scores> scores{};
   std::vector<Headline> headlines{};       ///< That without compression comes first.
   std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
+
+  std::string versus{};  ///< the label of the strategy that --baseline names, or ""
 
   /// A skipped job has no figures, so a single job beside it is shown like a single job alone.
   [[nodiscard]] bool has_several_jobs() const { return jobs - skipped_jobs > 1; }

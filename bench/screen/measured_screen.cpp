@@ -5,8 +5,10 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/screen/overview_tables.hpp"
+#include "bench/screen/scaling_screen.hpp"
 #include "bench/screen/verdict_entries.hpp"
 #include "bench/screen/warnings.hpp"
+#include "bench/verdict/scaling_tables.hpp"
 
 #include <fmt/format.h>
 
@@ -23,9 +25,14 @@ Screen measured_screen(const Result& first, const StepEvidence& evidence,
     screen.tables = {sums_table(cases, verdict)};
     return screen;
   }
-  screen.tables = verdict.has_several_jobs()
-                      ? overview_tables(cases, first.profiles, verdict, output_columns())
-                      : std::vector{one_job_table(evidence, verdict, skipped)};
+  if (has_scaling_tables(cases, verdict)) {
+    screen.tables = scaling_screen_tables(cases, verdict, output_columns());
+  } else {
+    screen.tables = verdict.has_several_jobs()
+                        ? overview_tables(cases, first.profiles, verdict, output_columns())
+                        : std::vector{one_job_table(evidence, verdict, skipped)};
+    screen.tables.push_back(versus_table(cases, verdict));
+  }
   std::ranges::move(nccl_tables(evidence, verdict), std::back_inserter(screen.tables));
   std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
   screen.verdict =
@@ -35,7 +42,10 @@ Screen measured_screen(const Result& first, const StepEvidence& evidence,
 
 Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
   const CaseRecord& first = cases.front();
-  Screen screen{.tables = overview_tables(cases, {}, verdict, output_columns())};
+  const bool scales = has_scaling_tables(cases, verdict);
+  Screen screen{.tables = scales ? scaling_screen_tables(cases, verdict, output_columns())
+                                 : overview_tables(cases, {}, verdict, output_columns())};
+  std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
   screen.verdict = measured_verdict(StepEvidence(cases, true), verdict, DeviceKind::kCpu,
                                     number_footnotes(screen.tables));
   screen.conditions.device = "Simulated, nothing was run.";
@@ -46,6 +56,12 @@ Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVer
       human_time(first.job.latency_us.value_or(0) * 1e3),
       first.job.ratio_fit ? ", which is slowed or the layers scaled to reach the ratios" : "",
       densities_text(cases, verdict.rows));
+  if (scales) {
+    screen.conditions.job =
+        fmt::format("Jobs: {}{}, as a run would replay them. {} {}", verdict.jobs,
+                    first.job.accelerator.empty() ? "" : " on " + first.job.accelerator,
+                    one_rank_sentence(cases, verdict), densities_text(cases, verdict.rows));
+  }
   screen.conditions.job.erase(screen.conditions.job.find_last_not_of(' ') + 1);
   screen.warnings[Warning::kSkippedJobs] = skipped_jobs_text(cases, verdict);
   screen.warnings[Warning::kLeftOutOfScore] = left_out_of_scores_text(cases, verdict);

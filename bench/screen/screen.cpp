@@ -35,6 +35,17 @@ const char* meaning_of(Term term) {
       return "changes: geometric means over the models, against the baseline";
     case Term::kPlace:
       return "place: strategies that are too close to tell apart share it";
+    case Term::kEfficiency:
+      return "efficiency: the uncompressed step of one rank, divided by this step";
+    case Term::kRunning:
+      return "running: the processes that really ran, and stood for those ranks";
+    case Term::kLowerEnd:
+      return ">: at least that, since this machine was slower than the modeled network";
+    case Term::kSpeedup:
+      return "speed-up: the efficiency times the ranks; +/- is its 95 % interval";
+    case Term::kChangeOfLeader:
+      return "vs: the change of the step against that strategy, with the same compressor if it has "
+             "it";
     case Term::kHidden:
       return "hidden: the share of the communication that overlaps with compute";
     case Term::kSlowedShare:

@@ -274,7 +274,7 @@ ScreenVerdict measured_verdict(const StepEvidence& evidence, const StrategyVerdi
   // The settings are compared by the samples of one launch.
   if (verdict.launches > 1) return made;
   for (const CaseList& sweep : nccl_sweeps(cases, verdict)) {
-    if (cases[sweep[0]].job.ranks == 1) continue;
+    if (cases[sweep[0]].job.running_ranks == 1) continue;
     made.entries.push_back(
         {.subject = "NCCL for " + case_name(cases[sweep[0]], verdict.rows[sweep[0]]),
          .finding = best_setting_text(cases, sweep)});

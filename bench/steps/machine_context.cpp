@@ -31,6 +31,9 @@ std::string compute_context(const RunSettings& settings) {
 
 std::string link_context(const RunSettings& settings, std::size_t hosts) {
   const auto& link = settings.config.link;
+  if (settings.config.networks)
+    return fmt::format("modeled, by the network in each name, with {} running",
+                       counted(settings.config.most_running_ranks(), "rank"));
   if (!link) return hosts == 1 ? "real, within one host" : "real, between hosts";
   return fmt::format("emulated, {} us, {} Gbit/s{}", link->a_us, link->gbps,
                      link->ranks > 0 ? ", for " + counted(link->ranks, "rank") : "");
@@ -67,6 +70,7 @@ std::map<std::string, std::string> machine_context(Testbed& testbed) {
       {"mergewise_compute", compute_context(settings)},
       {"mergewise_priority", settings.on_gpus() ? name_of(settings.config.compute.priority) : ""},
       {"mergewise_link", link_context(settings, layout.size())},
+
       {"mergewise_min_latency", min_latency_context(settings.config)},
       {"mergewise_hosts", fmt::format("{} with {} ranks", counted(std::ssize(layout), "host"),
                                       fmt::join(layout, " + "))},

@@ -47,6 +47,7 @@ void StepNotes::add_timed(const std::string& name, const StepOutcome& outcome, c
   // The library first tries fewer steps, and reports none of those tries.
   if (timed.steps != record.timed.samples_ns.size()) {
     timed = {.plan_hash = record.planned.hash,
+             .link_costs = outcome.link_costs,
              .is_fitted = outcome.is_fitted,
              .steps = record.timed.samples_ns.size()};
   }
@@ -73,8 +74,11 @@ nlohmann::json StepNotes::to_json() const {
       failed[name + kManualTimeSuffix] = outcome.reason;
   }
   nlohmann::json cases = nlohmann::json::object();
-  for (const auto& [name, timed] : timed_)
-    cases[name + kManualTimeSuffix] = {{"plan", timed.plan_hash}, {"fitted", timed.is_fitted}};
+  for (const auto& [name, timed] : timed_) {
+    nlohmann::json& notes = cases[name + kManualTimeSuffix];
+    notes = {{"plan", timed.plan_hash}, {"fitted", timed.is_fitted}};
+    if (!timed.link_costs.empty()) notes["link_costs"] = timed.link_costs;
+  }
   return {
       {"mergewise_failed", failed}, {"mergewise_cases", cases}, {"mergewise_warnings", warnings_}};
 }

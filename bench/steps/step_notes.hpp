@@ -34,6 +34,7 @@ class StepNotes {
  private:
   struct Timed {
     std::string plan_hash{};
+    std::string link_costs{};
     bool is_fitted = false;
     std::size_t steps = 0;  // of each repetition
     std::vector<std::string> words{};

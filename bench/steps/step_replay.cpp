@@ -49,7 +49,7 @@ StepReplay::StepReplay(Testbed& testbed)
       budget_(testbed.settings.config, {}),
       preparer_(testbed, budget_) {
   testbed.check_memory();
-  preparer_.connect(testbed.settings.config.ranks.front(), singles_);
+  preparer_.connect(testbed.settings.config.most_running_ranks(), singles_);
   testbed.progress.erase_line();
 }
 
@@ -121,6 +121,7 @@ StepOutcome StepReplay::replay(std::size_t index, std::int64_t steps) {
   StepOutcome outcome{.record = records.cases(samples.benchmark, samples.clocks).at(0),
                       .is_fitted = is_fitted_anew(*planned.asked.job)};
   outcome.link_gbps = fitted_gbps(outcome.record, planned.costs.profile);
+  outcome.link_costs = digest_of_networks({planned.asked.job, 1});
   return outcome;
 }
 

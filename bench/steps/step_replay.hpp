@@ -22,6 +22,7 @@ struct StepOutcome {
   CaseRecord record{};                ///< of a timed case, with the steps of this request only
   bool is_fitted = false;             ///< This run adjusted the timed case's job to a ratio.
   std::optional<double> link_gbps{};  ///< of a timed case with a ratio
+  std::string link_costs{};           ///< the digest of the costs of a timed case's named network
 
   /// Words why there are no times.
   [[nodiscard]] std::string text() const;

@@ -6,7 +6,9 @@
 #include "bench/result/trust.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/job_tables.hpp"
+#include "bench/verdict/scaling_tables.hpp"
 #include "bench/verdict/step_matrix.hpp"
+#include "bench/verdict/versus.hpp"
 
 #include <fmt/format.h>
 
@@ -17,7 +19,7 @@
 namespace mergewise {
 namespace {
 
-using RowCells = std::vector<std::pair<const char*, std::string>>;
+using RowCells = std::vector<std::pair<std::string, std::string>>;
 
 struct PrintedCase {
   const CaseRecord& record;
@@ -69,6 +71,10 @@ std::pair<std::string, std::string> csv_ends(const std::optional<Interval>& inte
   return {csv_number(interval->low), csv_number(interval->high)};
 }
 
+bool has_own_link(const CaseRecord& record) {
+  return record.timed.link && !is_on_named_network(record);
+}
+
 RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
   const CaseRecord& record = own.record;
   const CaseRow& row = own.row;
@@ -77,7 +83,7 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
   const bool is_baseline = own.index == own.ranking.baseline;
   const auto steps = csv_ends(own.interval_ns);
   const auto changes = csv_ends(change != nullptr ? change->interval : std::nullopt);
-  const double gbps = record.timed.link ? record.timed.link->gbps : record.job.gbps;
+  const double gbps = has_own_link(record) ? record.timed.link->gbps : record.job.gbps;
   return {
       {"case", std::to_string(own.index)},
       {"job", std::to_string(own.ranking.job)},
@@ -121,11 +127,31 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
 RowCells last_csv_cells(const PrintedCase& own) {
   const CaseRow& row = own.row;
   const auto shares = csv_ends(row.hidden_interval);
+  const JobRecord& job = own.record.job;
+  const RankedCase* const ranked = own.ranking.row_of(own.index);
+  const std::optional<StepChange> versus = ranked != nullptr ? ranked->versus : std::nullopt;
+  const auto changes = csv_ends(versus ? versus->interval : std::nullopt);
+  const std::string unchanged = own.index == own.ranking.versus_baseline ? "0" : "";
   return {{"comm_ratio", csv_number(row.comm_ratio)},
           {"compute_slowdown_fraction", csv_number(row.compute_slowdown)},
           {"beyond_label", csv_text(options_text(row.beyond_label))},
           {"hidden_low_fraction", shares.first},
-          {"hidden_high_fraction", shares.second}};
+          {"hidden_high_fraction", shares.second},
+          {"running_ranks", job.running_ranks > 0 ? std::to_string(job.running_ranks) : ""},
+          {"network_latency_us",
+           csv_number(has_own_link(own.record) ? own.record.timed.link->a_us : job.latency_us)},
+          {"efficiency_fraction", csv_number(row.efficiency.value)},
+          {"efficiency_low_fraction", csv_number(row.efficiency.low)},
+          {"efficiency_high_fraction", csv_number(row.efficiency.high)},
+          {"speedup", csv_number(row.speedup.value)},
+          {"speedup_low", csv_number(row.speedup.low)},
+          {"speedup_high", csv_number(row.speedup.high)},
+          {"samples_per_s", csv_number(row.samples_per_s.value)},
+          {"samples_per_s_low", csv_number(row.samples_per_s.low)},
+          {"samples_per_s_high", csv_number(row.samples_per_s.high)},
+          {"versus_fraction", versus ? csv_number(versus->value) : unchanged},
+          {"versus_low_fraction", changes.first},
+          {"versus_high_fraction", changes.second}};
 }
 
 // Each option that is swept over numbers gets a column, so that it can be plotted.
@@ -195,14 +221,17 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict,
   const bool predicted = verdict.basis == VerdictBasis::kPredicted;
   const std::string missed =
       row.missed_ratio ? " (it has a ratio of " + ratio_text(*row.missed_ratio) + ")" : "";
-  return {{"job", markdown_text(setting_label(record) + missed)},
-          {"compressor", markdown_text(record.set.compressor)},
-          {"strategy", markdown_text(row.label)},
-          {"buckets", buckets_text(row)},
-          {predicted ? "predicted step in ms" : "step in ms (95 % interval)", step},
-          {"against DDP's default", change},
-          {"hidden", hidden_text(row)},
-          {"remarks", markdown_text(join(remarks))}};
+  RowCells cells{{"job", markdown_text(setting_label(record) + missed)},
+                 {"compressor", markdown_text(record.set.compressor)},
+                 {"strategy", markdown_text(row.label)},
+                 {"buckets", buckets_text(row)},
+                 {predicted ? "predicted step in ms" : "step in ms (95 % interval)", step},
+                 {"against DDP's default", change},
+                 {"hidden", hidden_text(row)},
+                 {"remarks", markdown_text(join(remarks))}};
+  if (!verdict.versus.empty())
+    cells.emplace_back("against " + markdown_text(verdict.versus), versus_cell(verdict, own.index));
+  return cells;
 }
 
 std::string matrix_cell(const StrategyVerdict& verdict, std::optional<std::size_t> index) {
@@ -260,6 +289,47 @@ std::string markdown_matrix(std::span<const CaseRecord> cases, const Profiles& p
   return text;
 }
 
+std::string markdown_table(std::vector<std::vector<std::string>> lines) {
+  std::string text;
+  for (std::vector<std::string>& cells : lines) {
+    for (std::string& cell : cells) cell = markdown_text(cell);
+    const bool is_header = text.empty();
+    text += markdown_line(cells);
+    if (is_header) text += markdown_line(std::vector<std::string>(cells.size(), "---"));
+  }
+  return text;
+}
+
+std::string markdown_grid(const ScalingGrid& grid) {
+  std::vector<std::vector<std::string>> lines{{"strategy", "compressor"}};
+  for (const ScalingGrid::Network& network : grid.networks) {
+    const std::string& rate = network.rate_and_latency;
+    for (const ScalingGrid::Point& point : network.points) {
+      lines[0].push_back(
+          fmt::format("{}{}, {}", network.name, rate.empty() ? "" : " (" + rate + ")",
+                      ranks_text({.ranks = point.ranks, .running_ranks = point.running_ranks})));
+    }
+  }
+  for (const ScalingGrid::Line& line : grid.lines) {
+    lines.push_back({line.label, line.compressor});
+    for (const auto& cells : line.cells) std::ranges::copy(cells, std::back_inserter(lines.back()));
+  }
+  return fmt::format(
+      "\n{} of {}. A named network is modeled, with its Gbit/s and latency in brackets. A figure "
+      "after \\> is a lower bound.\n\n{}",
+      grid.has_efficiency ? "The efficiency in %" : "The samples per second",
+      markdown_text(grid.workload), markdown_table(std::move(lines)));
+}
+
+std::string markdown_scaling(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::string text;
+  for (const ScalingGrid& grid : scaling_grids(cases, verdict)) text += markdown_grid(grid);
+  const ScalingLeaders leaders = scaling_leaders(cases, verdict);
+  std::vector<std::vector<std::string>> lines{leaders.header};
+  for (const ScalingLeaders::Line& line : leaders.lines) lines.push_back(line.cells);
+  return text + "\n" + markdown_table(std::move(lines));
+}
+
 }  // namespace
 
 std::string case_rows(const Result& result, const StrategyVerdict& verdict,
@@ -298,6 +368,7 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
     }
   }
   // The table of the cases comes first, because scripts read it from the first line on.
+  if (!is_csv && has_scaling_tables(cases, verdict)) return text + markdown_scaling(cases, verdict);
   if (is_csv || !has_step_matrix(cases, verdict)) return text;
   return text + markdown_matrix(cases, result.profiles, verdict);
 }

@@ -15,7 +15,8 @@ namespace mergewise {
 
 /// The rows, steps and changes are the verdict's. For pooled launches, `result` is that of the
 /// first. The columns of the CSV have the names and units of those in the exported cases.csv.
-/// The Markdown of a run with several models ends in its table of strategies by models.
+/// The Markdown of a run with several models ends in its table of strategies by models, and
+/// that of a run with several numbers of ranks in its tables of scaling.
 [[nodiscard]] std::string case_rows(const Result& result, const StrategyVerdict& verdict,
                                     const std::string& format);
 

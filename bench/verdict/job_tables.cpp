@@ -206,7 +206,7 @@ std::string job_text(std::span<const CaseRecord> cases, const StrategyVerdict& v
   const std::size_t begin = rankings.front().cases.front();
   const auto job = cases.subspan(begin, rankings.back().cases.back() + 1 - begin);
   const auto untimed = why_untimed(job[0].outcome.flags);
-  std::string title = workload_label(job[0]) + ", " + counted(job[0].job.ranks, "rank");
+  std::string title = workload_label(job[0]) + ", " + ranks_and_network(job[0].job);
   if (is_skipped(job[0].job.ratio_fit))
     return fmt::format("{}\nSkipped: {}.\n", title, job[0].outcome.reason);
   const auto rows = std::span(verdict.rows).subspan(begin, job.size());

@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/plan/min_latency.hpp"
 #include "bench/result/case_labels.hpp"
+#include "bench/result/json_values.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/verdict/decide.hpp"
 #include "bench/verdict/stored_launch.hpp"
@@ -166,6 +167,11 @@ nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t i
   if (first.job.ratio_fit) out["requested_comm_ratio"] = first.job.ratio_fit->requested;
   if (nlohmann::json ranges = fitted_ranges(launches, index); !ranges.empty())
     out["fitted"] = std::move(ranges);
+  if (!first.job.cluster.empty()) {
+    out["cluster"] = first.job.cluster;
+    out["gbps"] = first.job.gbps;
+    out["latency_us"] = or_null(first.job.latency_us);
+  }
   if (!first.choice.sweep.empty()) out["sweep"] = first.choice.sweep;
   return out;
 }

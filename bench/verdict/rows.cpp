@@ -17,6 +17,7 @@
 #include "bench/strategies/size_search.hpp"
 #include "bench/verdict/baseline.hpp"
 #include "bench/verdict/job_rankings.hpp"
+#include "bench/verdict/scaling.hpp"
 #include "bench/verdict/stalled_steps.hpp"
 
 #include <fmt/format.h>
@@ -291,6 +292,7 @@ std::vector<CaseRow> rows_of(const StepEvidence& evidence) {
     add_labels(choices, std::span(rows).subspan(set.cases.front(), set.cases.size()));
   }
   add_swept_compressors(cases, rows);
+  add_scaling(evidence, rows);
   return rows;
 }
 

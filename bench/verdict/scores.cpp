@@ -149,18 +149,21 @@ std::vector<Scores> score_strategies(const StepEvidence& evidence, const Strateg
   const std::vector<JobRanking>& rankings = verdict.rankings;
   std::vector<std::size_t> all;
   std::map<double, std::vector<std::size_t>> by_ratio;
+  std::set<std::tuple<std::string, double, std::optional<double>>> networks;
   for (std::size_t k = 0; k < rankings.size(); ++k) {
     const CaseRecord& first = evidence.cases()[rankings[k].cases[0]];
     // All strategies tie on one rank, which sends nothing.
-    const bool alone = evidence.basis() == VerdictBasis::kPredicted && first.job.ranks == 1 &&
-                       !first.set.comm_ratio;
+    const bool alone = first.job.ranks == 1 && !first.job.ratio_fit && !first.set.comm_ratio;
+    if (is_on_named_network(first))
+      networks.emplace(first.job.cluster, first.job.gbps, first.job.latency_us);
     if (rankings[k].compressor != compressor || alone) continue;
     all.push_back(k);
     if (const auto ratio = requested_ratio(first.job.ratio_fit)) by_ratio[*ratio].push_back(k);
   }
   std::vector<Scores> found;
   const auto is_measured = [&](std::size_t k) { return !is_of_skipped_job(evidence, rankings[k]); };
-  if (std::ranges::count_if(all, is_measured) < 2) return found;
+  // The order of the strategies changes with the network, so a mean would hold on none of them.
+  if (std::ranges::count_if(all, is_measured) < 2 || networks.size() > 1) return found;
   if (auto scores = scores_over(evidence, verdict, all, std::nullopt))
     found.push_back(std::move(*scores));
   for (const auto& [ratio, candidates] : by_ratio) {

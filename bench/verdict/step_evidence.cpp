@@ -31,13 +31,6 @@ Interval student_interval(std::span<const double> values) {
   return {.low = middle - margin, .high = middle + margin, .confidence = kVerdictConfidence};
 }
 
-// Returns the geometric mean of one figure of each launch, given as its logarithm.
-Ratio between_launches(std::span<const double> logs) {
-  const Interval interval = student_interval(logs);
-  return {std::exp(mean(logs)),
-          {std::exp(interval.low), std::exp(interval.high), interval.confidence}};
-}
-
 Interval as_changes(const Interval& ratios) {
   return {ratios.low - 1, ratios.high - 1, ratios.confidence};
 }
@@ -67,6 +60,12 @@ std::optional<GainParts> measured_gain_parts(const CaseRecord& of, const CaseRec
 
 }  // namespace
 
+Ratio between_launches(std::span<const double> logs) {
+  const Interval interval = student_interval(logs);
+  return {std::exp(mean(logs)),
+          {std::exp(interval.low), std::exp(interval.high), interval.confidence}};
+}
+
 Ordering predicted_ordering(Nanoseconds step, Nanoseconds other) {
   if (step == other || std::max(step, other) / std::min(step, other) - 1 < kMinDifference)
     return Ordering::kNoDifference;
@@ -88,7 +87,10 @@ bool StepEvidence::has_step(std::size_t i) const {
   return std::ranges::all_of(launches_, [&](std::span<const CaseRecord> launch) {
     const CaseRecord& record = launch[i];
     if (basis_ == VerdictBasis::kPredicted) return record.predicted.step_ns && is_ranked(record);
-    return is_timed(record) && !sends_nothing(record.outcome.flags) && !is_swept(record);
+    const bool missed_network =
+        is_on_named_network(record) && record.outcome.flags.has(Flag::kMachineBound);
+    return is_timed(record) && !sends_nothing(record.outcome.flags) && !is_swept(record) &&
+           !missed_network;
   });
 }
 
@@ -125,8 +127,7 @@ std::optional<Nanoseconds> StepEvidence::bound(std::size_t i) const {
   std::vector<double> logs;
   for (const auto launch : launches_) {
     const CaseRecord& record = launch[i];
-    if (!record.predicted.bound_ns || (record.job.ranks == 1 && !record.timed.link))
-      return std::nullopt;
+    if (!record.predicted.bound_ns || record.job.ranks == 1) return std::nullopt;
     logs.push_back(log_step(*record.predicted.bound_ns));
   }
   return launches() == 1 ? cases()[i].predicted.bound_ns : std::exp(mean(logs));

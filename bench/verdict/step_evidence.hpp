@@ -27,6 +27,9 @@ struct GainParts {
 /// Returns what two predicted steps say about the first. It is a tie below kMinDifference.
 [[nodiscard]] Ordering predicted_ordering(Nanoseconds step, Nanoseconds other);
 
+/// Returns the geometric mean of one figure of each of several launches, given as its logarithm.
+[[nodiscard]] Ratio between_launches(std::span<const double> logs);
+
 /// It refers to the cases, which must outlive it. All members but cases(), has_step() and mean_of()
 /// take only cases that have a step.
 class StepEvidence {
@@ -42,6 +45,7 @@ class StepEvidence {
   }
 
   /// Returns whether every launch has a time for the case that says something on its strategy.
+  /// On a named network, that rules out a time that the machine has set.
   [[nodiscard]] bool has_step(std::size_t i) const;
   [[nodiscard]] Nanoseconds step(std::size_t i) const;
   [[nodiscard]] std::optional<Interval> step_interval(std::size_t i) const;

@@ -67,7 +67,7 @@ std::string launch_case_name(const CaseRecord& record) {
                      record.set.compressor, job.model,
                      job.batch > 0 ? fmt::format(", batch {}", job.batch) : "",
                      requested_ratio_text(record.job.ratio_fit), name_of(record.job.grad_dtype),
-                     counted(job.ranks, "rank"), sweep.empty() ? "" : ", " + sweep);
+                     ranks_and_network(record.job), sweep.empty() ? "" : ", " + sweep);
 }
 
 // This also holds for repetitions and older results, which have no fingerprints to compare.

@@ -6,6 +6,7 @@
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/cluster.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/verdict/headline_text.hpp"
 
@@ -41,10 +42,15 @@ std::vector<JobHeading> job_headings(std::span<const CaseRecord> cases,
   bool batches = false;
   bool ratios = false;
   bool ranks = false;
-  std::set<std::tuple<std::string, std::string, int>> seen;
+  std::set<JobKey> seen;
+  bool networks = false;
   for (const JobRanking* ranking : rankings) {
     const CaseRecord& record = cases[ranking->cases.front()];
-    batches = batches || !seen.emplace(record.job.model, ratio(record), record.job.ranks).second;
+    JobKey at_any_batch = key_of(record.job);
+    at_any_batch.batch = 0;
+    at_any_batch.counted_compressor.clear();
+    batches = batches || !seen.insert(at_any_batch).second;
+    networks = networks || is_on_named_network(record);
     ratios = ratios || record.job.ratio_fit;
     ranks = ranks || record.job.ranks != cases[rankings[0]->cases.front()].job.ranks;
   }
@@ -60,6 +66,10 @@ std::vector<JobHeading> job_headings(std::span<const CaseRecord> cases,
   if (ranks)
     headings.push_back({"ranks", [](const CaseRecord& job, const CaseRow&) {
                           return std::to_string(job.job.ranks);
+                        }});
+  if (networks)
+    headings.push_back({"network", [](const CaseRecord& job, const CaseRow&) {
+                          return network_title(job.job.cluster, job.job.gbps, job.job.latency_us);
                         }});
   return headings;
 }

@@ -63,7 +63,7 @@ std::string best_total(const SweptRecords& records) {
 
 std::string sweep_table(const SweptRecords& records, const std::string& label) {
   const CaseRecord& first = *records.front();
-  const bool sends = first.job.ranks > 1;
+  const bool sends = first.job.running_ranks > 1;
   std::vector<std::string> head{"setting", "compute slowdown"};
   if (sends) head.insert(head.end(), {"transfer", "step [95 %]"});
   std::vector<std::vector<std::string>> rows;

@@ -30,12 +30,10 @@ def test_the_first_line_names_the_cpu_and_gloo(program, make_config, tmp_path, m
     assert "--device cuda measures" not in done.stderr
 
 
-@pytest.mark.parametrize(
-    ("arguments", "said"), [([], "no GPU can be used"), (["--link", "50,10"], "--link does not go")]
-)
-def test_recommend_rejects_cuda_before_it_starts_ranks(program, tmp_path, arguments, said):
+@pytest.mark.parametrize("arguments", [[], ["--link", "50,10"]])
+def test_recommend_rejects_cuda_before_it_starts_ranks(program, tmp_path, arguments):
     done = program.run("recommend", "--file", TINY, "--device", "cuda", "--out", tmp_path / "out", *arguments)
-    assert done.returncode == 2 and done.stderr.count(said) == 1
+    assert done.returncode == 2 and done.stderr.count("no GPU can be used") == 1
     assert not (tmp_path / "out").exists()
 
 

@@ -43,7 +43,7 @@ FLAGS = {
     "'--arithmetic bf16'": ["--bf16"],
     "'--arithmetic fp16'": ["--fp16"],
     "'--batch'": ["--batch-size 64"],
-    "'--link'": ["--network-gbps 10", "--bandwidth 10"],
+    "'--network-gbps'": ["--bandwidth 10"],
     "such as 50,10": ["--link 10"],
     "'--model'": ["--models resnet18,resnet50"],
     "without a flag": ["--config ci"],

@@ -147,14 +147,16 @@ def test_simulated_cases_send_what_measured_ones_do(simulate, program, make_conf
 def test_an_export_has_the_curves_of_every_bandwidth(simulate, program):
     simulate("ddp", bandwidths_gbps=[1, 2, 3, 4, 5], ranks=[2, 4, 8, 16, 32])
     program.run("report", "export", "out/result.json", "--svg")
-    assert len(list(Path("out/export").glob("*-time-*"))) == 5
+    assert len(list(Path("out/export").glob("*-ranks*-steps-*"))) == 5
 
 
 @pytest.mark.extended
 def test_the_manual_leads_from_a_rule_to_its_repetition(program, tmp_path):
     blocks = re.findall(r"```(\w+)\n(.*?)```", (ROOT / "docs/experiments.md").read_text(), re.DOTALL)
-    assert (ROOT / "examples/my_rule.py").read_text().endswith(dict(blocks)["python"])
-    (tmp_path / "my_rule.py").write_text(dict(blocks)["python"])
+    rule, search = (text for kind, text in blocks if kind == "python")
+    assert (ROOT / "examples/my_rule.py").read_text().endswith(rule)
+    (tmp_path / "my_rule.py").write_text(rule)
+    (tmp_path / "my_search.py").write_text(search)
     (tmp_path / "sweep.yaml").write_text(dict(blocks)["yaml"])
     script = "".join(text for kind, text in blocks if kind == "sh")
     done = subprocess.run(

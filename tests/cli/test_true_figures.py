@@ -50,9 +50,9 @@ def pinned_config(ns_per_byte: float, **keys: Any) -> Path:
     return Path("site.yaml")
 
 
-def test_a_pause_in_a_recorded_step_does_not_change_the_hidden_share(program: Any) -> None:
-    process = program.start("run", pinned_config(200), "-o", "out")
-    lines_until(process, "recording the timeline")
+def test_a_pause_in_a_timed_step_does_not_change_the_hidden_share(program: Any) -> None:
+    process = program.start("run", pinned_config(200, iterations={"block": 1, "max": 6}), "-o", "out")
+    lines_until(process, "measuring")
     rank = ranks_of(process.pid)[1]
     time.sleep(0.15)
     os.kill(rank, signal.SIGSTOP)
@@ -60,9 +60,12 @@ def test_a_pause_in_a_recorded_step_does_not_change_the_hidden_share(program: An
     os.kill(rank, signal.SIGCONT)
     assert end(process, 120)[0] == 0
     result = result_of(Path("out"))
-    row, parts = result["verdict"]["rows"][1], result["cases"][1]["predicted_parts"]
-    is_right = row["hidden"] == pytest.approx(1 - parts["exposed_ns"] / parts["busy_ns"], abs=0.15)
-    assert is_right or {"untypical_timeline", "machine_bound"} & set(row["flags"])
+    assert max(max(case["samples_ns"]) - min(case["samples_ns"]) for case in result["cases"]) > 3e8
+    for row, case in zip(result["verdict"]["rows"], result["cases"], strict=True):
+        parts = case["predicted_parts"]
+        is_right = row["hidden"] == pytest.approx(1 - parts["exposed_ns"] / parts["busy_ns"], abs=0.15)
+        assert is_right or "machine_bound" in row["flags"]
+        assert row["hidden_low"] <= row["hidden"] <= row["hidden_high"]
 
 
 def test_a_run_on_another_link_than_its_profiles_has_its_own_ratio(program: Any) -> None:

@@ -95,7 +95,7 @@ void use_model_flags(JobFlags flags, SimulateConfig& config) {
   } else if (!config.ranks_clusters) {
     config.name = name_with_models(config.name, flags.models);
   }
-  if (config.uses_own_costs() && !config.link) {
+  if (config.uses_own_costs() && !config.predicts_replay()) {
     throw InputError(fmt::format(
         "--model: {} has no clusters, and takes its costs from its profiles: leave one out",
         config.source.string()));
@@ -145,7 +145,7 @@ SimulateConfig config_with_flags(const std::string& name, const JobFlags& flags,
                                                      : load_simulate_config(found.file, words);
   const Node root = config.root.value();
   std::vector<std::string> also_read;
-  if (config.ranks_clusters || config.link || selection.narrows()) {
+  if (config.ranks_clusters || config.predicts_replay() || selection.narrows()) {
     use_strategies_by_compressor(config, words);
     also_read = {"strategies_by_compressor"};
   }

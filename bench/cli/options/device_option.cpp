@@ -20,11 +20,6 @@ void add_device_option(CLI::App& command, std::string& device, const std::string
       ->capture_default_str();
 }
 
-void check_link_suits_device(DeviceKind device, const std::string& link) {
-  if (!is_gpu(device) || link.empty()) return;
-  throw InputError("--link does not go with --device cuda: NCCL is measured on the real link");
-}
-
 void note_unused_gpus(DeviceKind device, const RankIdentity& identity) {
   if (is_gpu(device) || identity.rank != 0 || local_launch()) return;
   if (const int gpus = count_usable_gpus(); gpus > 0) {

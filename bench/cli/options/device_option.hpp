@@ -15,9 +15,6 @@ namespace mergewise {
 
 void add_device_option(CLI::App& command, std::string& device, const std::string& help);
 
-/// Throws InputError if `link`, the value of --link, was given together with GPUs.
-void check_link_suits_device(DeviceKind device, const std::string& link);
-
 /// Prints one note for the whole job if `device` is the CPU although this build could use a GPU of
 /// this host. It forks, so call it before any thread starts.
 void note_unused_gpus(DeviceKind device, const RankIdentity& identity);

@@ -249,6 +249,15 @@ SimulateConfig hardware_of(JobFlags flags) {
   return config;
 }
 
+NamedNetworks checked_networks(NamedNetworks networks) {
+  check_flag("--cluster", networks.clusters, "ethernet_10g");
+  check_flag("--network-gbps", networks.bandwidths_gbps, "100");
+  check_flag("--network-latency-us", networks.latencies_us, "50");
+  const std::vector<std::string> ids = vocabulary().clusters;
+  for (std::string& id : networks.clusters) id = id_or_path(id, "cluster", ids);
+  return networks;
+}
+
 void use_training_flags(const JobFlags& flags, SimulateConfig& config) {
   if (flags.model.accumulation > 0) config.accumulation = flags.model.accumulation;
   if (flags.model.grad_dtype) config.grad_dtype = name_of(*flags.model.grad_dtype);

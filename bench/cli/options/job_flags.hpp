@@ -43,4 +43,8 @@ void use_training_flags(const JobFlags& flags, SimulateConfig& config);
 /// the network or the number of ranks is missing, or if such a file would be rejected.
 [[nodiscard]] SimulateConfig config_of(const JobFlags& flags);
 
+/// Returns the networks that the flags of `run` name, with the ids or absolute paths of their
+/// clusters. Throws InputError for an unknown or repeated value.
+[[nodiscard]] NamedNetworks checked_networks(NamedNetworks networks);
+
 }  // namespace mergewise

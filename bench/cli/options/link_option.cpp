@@ -11,19 +11,21 @@
 
 namespace mergewise {
 
-void add_link_option(CLI::App& command, std::string& link) {
+void add_link_option(CLI::App& command, std::string& link, const std::string& more) {
   command.add_option("--link", link,
-                     "Emulate a link between ranks on one host: A_US,GBPS is its latency per "
-                     "collective in microseconds and its bandwidth in Gbit/s");
+                     "Emulate a link between the ranks: A_US,GBPS is its latency per collective in "
+                     "microseconds and its bandwidth in Gbit/s" +
+                         more);
 }
 
-std::optional<LinkModel> parse_link(const std::string& text) {
+std::optional<RunConfig::Link> parse_link(const std::string& text) {
   if (text.empty()) return std::nullopt;
   using Limits = RunConfig::Link;
   if (const std::size_t comma = text.find(','); comma != std::string::npos) {
     try {
-      const LinkModel link{parse_quantity(text.substr(0, comma), KeyUnit::kUs).value_or(-1),
-                           parse_quantity(text.substr(comma + 1), KeyUnit::kGbps).value_or(-1)};
+      const RunConfig::Link link{
+          parse_quantity(text.substr(0, comma), KeyUnit::kUs).value_or(-1),
+          parse_quantity(text.substr(comma + 1), KeyUnit::kGbps).value_or(-1)};
       const bool sound = link.a_us >= 0 && link.a_us <= Limits::kMostUs &&
                          link.gbps >= Limits::kLeastGbps && link.gbps <= Limits::kMostGbps;
       if (sound) return link;

@@ -2,7 +2,7 @@
 // Defines and parses `--link A_US,GBPS` for the commands that can measure over an emulated link.
 #pragma once
 
-#include "bench/runtime/collective/emulated_link.hpp"
+#include "bench/config/run_config.hpp"
 
 #include <optional>
 #include <string>
@@ -13,10 +13,11 @@ class App;
 
 namespace mergewise {
 
-void add_link_option(CLI::App& command, std::string& link);
+/// `more` ends the help text.
+void add_link_option(CLI::App& command, std::string& link, const std::string& more = "");
 
 /// Parses a latency in microseconds and a bandwidth in Gbit/s, such as "8000,2.5". Returns nullopt
 /// for "". Throws InputError for invalid text.
-[[nodiscard]] std::optional<LinkModel> parse_link(const std::string& text);
+[[nodiscard]] std::optional<RunConfig::Link> parse_link(const std::string& text);
 
 }  // namespace mergewise

@@ -256,7 +256,6 @@ bool have_layer_shapes(const std::vector<WorkloadConfig>& workloads) {
 
 RunRequest measuring_request(const ModelOptions& arguments, std::vector<WorkloadConfig> workloads,
                              DeviceKind device, const std::string& link) {
-  check_link_suits_device(device, link);
   RunRequest request;
   request.source = "command line";
   request.has_layer_shapes = have_layer_shapes(workloads);
@@ -265,7 +264,8 @@ RunRequest measuring_request(const ModelOptions& arguments, std::vector<Workload
   request.mode_on_cpus = ComputeMode::kGemm;
   request.accumulation = std::max(arguments.accumulation, 1);
   request.grad_dtype = arguments.grad_dtype;
-  if (const auto emulated = parse_link(link)) request.link = {emulated->a_us, emulated->gbps};
+  request.link = parse_link(link);
+  if (request.link) request.flags.link = LinkFlag::kEmulated;
   if (!arguments.accelerator.empty()) {
     request.compute.accelerator = arguments.accelerator;
   } else if (!arguments.arithmetic.empty()) {

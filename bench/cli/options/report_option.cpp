@@ -23,7 +23,14 @@ void add_report_option(CLI::App& command, bool& wanted) {
       "Do not write report.html (same as MERGEWISE_REPORT=off)");
 }
 
-void write_report_page(const std::filesystem::path& result, const std::string& format) {
+void add_baseline_option(CLI::App& command, std::string& baseline) {
+  command.add_option("--baseline", baseline,
+                     "Also give each change against this strategy, with the same compressor or "
+                     "else uncompressed; the verdict stays against DDP's default");
+}
+
+void write_report_page(const std::filesystem::path& result, const std::string& format,
+                       const std::string& baseline) {
   std::fflush(stdout);
   // A reader such as `head` may have left meanwhile, which must not change the exit code.
   std::signal(SIGPIPE, SIG_IGN);
@@ -33,7 +40,7 @@ void write_report_page(const std::filesystem::path& result, const std::string& f
     ::dprintf(out, "Making the report page (--no-report skips it) ...\n");
   }
   try {
-    make_report(result, python_command_directories(), stop_requested);
+    make_report(result, baseline, python_command_directories(), stop_requested);
   } catch (const std::exception& error) {
     print_notes({std::string("no report: ") + error.what()});
     return;

@@ -15,6 +15,10 @@ void add_report_option(CLI::App& command, bool& wanted);
 
 /// Creates the report and prints its path, to stderr unless `format` is "table". A failure only
 /// prints a note.
-void write_report_page(const std::filesystem::path& result, const std::string& format);
+void write_report_page(const std::filesystem::path& result, const std::string& format,
+                       const std::string& baseline = "");
+
+/// Adds --baseline, which names a further strategy to compare with.
+void add_baseline_option(CLI::App& command, std::string& baseline);
 
 }  // namespace mergewise

@@ -17,6 +17,7 @@
 #include "bench/verdict/pooled_launches.hpp"
 #include "bench/verdict/run_text.hpp"
 #include "bench/verdict/stored_launch.hpp"
+#include "bench/verdict/versus.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -34,12 +35,15 @@ std::string launches_json(const PooledLaunches& pooled) {
   return pooled.document->dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 
-std::string pooled_table(const PooledLaunches& pooled, bool verbose, const ScreenPaths& paths) {
-  const Result& first = pooled.results.front();
+StepEvidence evidence_of(const PooledLaunches& pooled) {
   std::vector<std::span<const CaseRecord>> cases;
   for (const Result& result : pooled.results) cases.emplace_back(result.cases);
-  const StepEvidence evidence(cases);
-  Screen screen = measured_screen(first, evidence, pooled.verdict, SkippedCases::kShown);
+  return StepEvidence(cases);
+}
+
+std::string pooled_table(const PooledLaunches& pooled, bool verbose, const ScreenPaths& paths) {
+  const Result& first = pooled.results.front();
+  Screen screen = measured_screen(first, evidence_of(pooled), pooled.verdict, SkippedCases::kShown);
   screen.conditions = run_conditions(first, pooled.verdict);
   screen.warnings[Warning::kUnequalLaunches] = join(pooled.notes, " ");
   screen.paths = paths;
@@ -48,9 +52,10 @@ std::string pooled_table(const PooledLaunches& pooled, bool verbose, const Scree
   return screen_text(screen, pooled_summary(pooled.results.front().cases, pooled.verdict));
 }
 
-void print_pooled(const PooledLaunches& pooled, const LaunchesOutput& output,
-                  const ScreenPaths& paths) {
+void print_pooled(PooledLaunches pooled, const LaunchesOutput& output, const ScreenPaths& paths) {
   const std::string& format = output.format;
+  add_versus(pooled.verdict, evidence_of(pooled), output.baseline);
+  if (!output.baseline.empty()) (*pooled.document)["verdict"] = to_json(pooled.verdict);
   if (format != "table") print_notes(pooled.notes);
   if (is_row_format(format)) {
     fmt::print(standard_output(), "{}", case_rows(pooled.results.front(), pooled.verdict, format));
@@ -64,12 +69,12 @@ void write_pooled(const ResultDirectory& directory,
                   const std::vector<std::filesystem::path>& results, const LaunchesOutput& output,
                   bool check_bandwidth) {
   const std::filesystem::path file = directory.file("launches");
-  const PooledLaunches pooled = pool_launches(file.parent_path(), results, check_bandwidth);
+  PooledLaunches pooled = pool_launches(file.parent_path(), results, check_bandwidth);
   const std::filesystem::path older = replace_launches_file(file, launches_json(pooled));
   std::string files = older.empty() ? "" : "Older:    " + older.string() + "\n";
   files += "Launches: " + file.string() + "\n";
-  print_pooled(pooled, output, {.long_form = report_argument(file), .files = files});
-  if (output.report) write_report_page(file, output.format);
+  print_pooled(std::move(pooled), output, {.long_form = report_argument(file), .files = files});
+  if (output.report) write_report_page(file, output.format, output.baseline);
 }
 
 // Scripts upload or open a page in each launch's directory, and a whole one takes seconds to draw.

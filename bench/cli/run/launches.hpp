@@ -20,7 +20,8 @@ using Launch = std::function<ExitCode(const std::filesystem::path& directory,
 struct LaunchesOutput {
   std::string format = "table";  ///< or "json", "csv" or "markdown"
   bool report = true;
-  bool verbose = false;  ///< The table has its long form.
+  bool verbose = false;    ///< The table has its long form.
+  std::string baseline{};  ///< a further strategy to print the changes against, or ""
 };
 
 /// Runs the repetitions into out/launch-1, out/launch-2, ..., and then pools them. It goes on after

@@ -4,18 +4,22 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/machine_facts.hpp"
 #include "bench/cli/options/ratio_option.hpp"
+#include "bench/cli/run/run_networks.hpp"
 #include "bench/cli/run/run_notes.hpp"
 #include "bench/cli/run/run_source.hpp"
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/measure/repeat/stored_run.hpp"
 #include "bench/measure/repeat/workload_sources.hpp"
+#include "bench/measure/run/case_set.hpp"
 #include "bench/result/output_checks.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/tools/advice/advice_files.hpp"
+#include "bench/verdict/versus.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -25,27 +29,23 @@
 namespace mergewise {
 namespace {
 
-int max_ranks(const RunConfig& config) {
-  return *std::max_element(config.ranks.begin(), config.ranks.end());
-}
-
 // Returns how many ranks are started.
 int started_ranks(const RunArguments& arguments, const RankIdentity& identity,
-                  const RunConfig& config) {
+                  const RunConfig& config, std::optional<int> local_ranks) {
   const bool alone = is_alone(identity);
   const std::string asker = arguments.rank.swept.empty() ? arguments.config : "--ranks";
-  const int ranks = alone ? arguments.rank.ranks.value_or(max_ranks(config)) : identity.size;
+  const int ranks = alone ? local_ranks.value_or(config.most_running_ranks()) : identity.size;
   if (alone && !arguments.dry_run && ranks > kMaxLocalRanks) {
     throw InputError(
         fmt::format("{} asks for {} ranks, but at most {} are started on one host: start them with "
                     "a launcher (docs/clusters.md), or change `ranks`",
                     arguments.rank.ranks ? "--ranks" : asker, ranks, kMaxLocalRanks));
   }
-  if (max_ranks(config) > ranks) {
+  if (config.most_running_ranks() > ranks) {
     throw InputError(
         fmt::format("{} asks for a case with {} ranks, but there are {}: start more "
                     "ranks or change `ranks`",
-                    asker, max_ranks(config), ranks));
+                    asker, config.most_running_ranks(), ranks));
   }
   return ranks;
 }
@@ -54,7 +54,7 @@ int stored_ranks(const RunArguments& arguments, const RankIdentity& identity,
                  const StoredRun& stored) {
   const bool alone = is_alone(identity);
   const int ranks = alone ? arguments.rank.ranks.value_or(stored.ranks) : identity.size;
-  if (ranks != stored.ranks || ranks < max_ranks(stored.config)) {
+  if (ranks != stored.ranks || ranks < stored.config.most_running_ranks()) {
     throw InputError(
         fmt::format("cannot repeat {}: it was measured on {}, but there are {}: start as many, or "
                     "run its config",
@@ -92,7 +92,7 @@ std::string output_directory(const RunArguments& arguments, const RunSource& sou
 bool asks_for_local_ranks(const RunArguments& arguments, const RunConfig& config) {
   const bool needs_one_host =
       config.link && !config.link->only_on_one_host && !config.link->only_on_one_gpu;
-  return arguments.dry_run || arguments.launches > 1 || needs_one_host;
+  return arguments.dry_run || arguments.launches > 1 || needs_one_host || config.networks;
 }
 
 bool looks_like_a_file(const std::filesystem::path& out) {
@@ -134,6 +134,22 @@ void check_machine(const RunArguments& arguments, const RunRequest& request,
   check_backend(config);
 }
 
+std::vector<std::string> strategy_names(const RunConfig& config,
+                                        const std::vector<LoadedWorkload>& workloads) {
+  std::vector<std::string> names;
+  for (const LoadedWorkload& job : workloads) {
+    for (const ChoiceConfig& compressor : compressors_of(config, job)) {
+      for (const ChoiceConfig& strategy : strategies_of(config, job, compressor))
+        add_if_new(names, strategy.id);
+    }
+    for (const StrategyCommand& command : job.commands) add_if_new(names, command.name);
+    for (const auto& [key, set] : job.stored) {
+      for (const ReadyPlan& plan : set.plans) add_if_new(names, plan.strategy);
+    }
+  }
+  return names;
+}
+
 void print_workload_notes(const RunConfig& config, const std::vector<LoadedWorkload>& workloads) {
   // The workloads that one config entry expands to have the same notes, which are printed once.
   std::vector<std::string> previous;
@@ -152,6 +168,7 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
   options.remedy_for_skipped = std::bind_front(remedy_for_skipped, config.device);
   options.resume = arguments.resume;
   options.verbose = arguments.verbose;
+  options.baseline = arguments.baseline;
   options.is_one_of_launches = arguments.launches > 1;
   if (local) options.first_result = local->first_result;
   options.strategy_commands = arguments.own.commands;
@@ -169,15 +186,16 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
 }  // namespace
 
 ResolvedRun resolve_run(const RunArguments& arguments) {
-  const RankIdentity identity = identity_of(arguments.rank);
+  RunSource source = source_of(arguments);
+  const RunRequest& request = source.request;
+  RankArguments rank = arguments.rank;
+  if (!source.stored) rank.ranks = request.flags.ranks;
+  const RankIdentity identity = identity_of(rank);
   const bool logs = identity.rank == 0 && !local_launch();
   const auto note = [&](const std::vector<std::string>& notes) {
     if (logs) print_notes(notes);
   };
-  RunSource source = source_of(arguments);
-  const RunRequest& request = source.request;
   note(source.notes);
-  RankArguments rank = arguments.rank;
   if (arguments.dry_run) rank.interface.clear();  // A login node has other interfaces.
   const NetworkOptions network = network_of(rank, request.deadline_ns, device_of(request));
   const std::string out = output_directory(arguments, source);
@@ -191,11 +209,12 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
                      source.stored ? WorkloadFacts{} : workload_facts(workloads));
   const RunConfig& config = resolved.config;
   const int ranks = source.stored ? stored_ranks(arguments, identity, *source.stored)
-                                  : started_ranks(arguments, identity, config);
+                                  : started_ranks(arguments, identity, config, rank.ranks);
   check_machine(arguments, request, config);
   for (const LoadedWorkload& loaded : workloads) {
     if (!source.stored) check_workload(config, loaded);
   }
+  check_baseline(arguments.baseline, strategy_names(config, workloads));
   note(resolved.notes);
   note(one_rank_notes(request, config));
   if (logs && !source.stored) print_workload_notes(config, workloads);
@@ -206,7 +225,11 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
         "--launches starts the ranks anew each time: leave it out under a launcher, and pool the "
         "runs with `mergewise rank`");
   }
-  const SessionOptions options = session_options(arguments, source, config, workloads, out);
+  SessionOptions options = session_options(arguments, source, config, workloads, out);
+  if (config.networks && !source.stored) workloads = on_named_networks(config, workloads);
+  const std::string costs =
+      source.stored ? source.stored->link_costs : digest_of_networks(workloads);
+  if (!costs.empty()) (*options.digests)["link_costs"] = costs;
   return {{config, std::move(workloads)}, identity, ranks, network, options, source.owner};
 }
 

@@ -27,6 +27,8 @@ struct RunArguments {
   StrategyCommandOptions own;
   std::vector<double> ratios;
   std::string link;
+  NamedNetworks networks;
+  std::string baseline;
   std::string device;
   std::string nvtx;
   std::string format = "table";

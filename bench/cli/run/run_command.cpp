@@ -41,10 +41,12 @@ ExitCode start_local_ranks(const RunArguments& arguments, const ResolvedRun& run
   prepare_output_directory(out);
   const Launch launch = std::bind_front(launch_local_ranks, run.ranks);
   if (arguments.launches == 1) return launch(out, {});
-  return run_launches(
-      arguments.launches, out,
-      {.format = arguments.format, .report = arguments.report, .verbose = arguments.verbose},
-      launch);
+  return run_launches(arguments.launches, out,
+                      {.format = arguments.format,
+                       .report = arguments.report,
+                       .verbose = arguments.verbose,
+                       .baseline = arguments.baseline},
+                      launch);
 }
 
 ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
@@ -54,7 +56,11 @@ ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
   // A repetition takes no other compressor or cap.
   if (options.repeats.empty()) request.command_with = own_command_with;
   options.advisor = run_advisor(request, run.owner);
-  if (arguments.report && !options.is_one_of_launches) options.afterwards = write_report_page;
+  if (arguments.report && !options.is_one_of_launches) {
+    options.afterwards = [&](const std::filesystem::path& result, const std::string& format) {
+      write_report_page(result, format, arguments.baseline);
+    };
+  }
   const auto fingerprint = run_fingerprint("run", run.settings.config, run.settings.workloads);
   return run_session(run.settings, run.identity,
                      rendezvous_of(arguments.rank, run.identity, fingerprint), run.network,
@@ -112,13 +118,15 @@ void add_run_command(CLI::App& app, Action& action) {
   command->add_flag("--dry-run", arguments->dry_run,
                     "Validate the config without ranks or GPUs, and print the cases, the memory "
                     "for each rank and the longest time");
+  add_baseline_option(*command, arguments->baseline);
   add_framework_option(*command, arguments->framework);
   add_report_option(*command, arguments->report);
   add_case_format_option(*command, arguments->format);
   add_verbose_flag(*command, arguments->verbose);
   add_rank_options(*command, arguments->rank,
                    "Start this many local ranks (default: the config's largest number), or measure "
-                   "each number of a list; a config's own list stays unless this is one",
+                   "each number of a list; a config's own list stays unless this is one. On named "
+                   "networks, these are the sizes of the jobs",
                    detail::kMaxRanks, true);
   command->callback([&action, arguments] { action = [arguments] { return run(*arguments); }; });
 }

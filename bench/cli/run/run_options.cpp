@@ -6,6 +6,7 @@
 #include "bench/cli/options/link_option.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
+#include "bench/cli/run/run_networks.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -38,7 +39,8 @@ void add_case_options(CLI::App& command, RunArguments& arguments) {
 void add_benchmark_options(CLI::App& command, RunArguments& arguments) {
   add_case_options(command, arguments);
   add_ratio_option(command, arguments.ratios);
-  add_link_option(command, arguments.link);
+  add_link_option(command, arguments.link, ". `real` drops the config's link or networks");
+  add_network_options(command, arguments.networks);
   add_device_option(command, arguments.device,
                     "Device to use instead of the config's; cuda (or gpu) moves a config for CPUs "
                     "to all GPUs, without its emulated link");

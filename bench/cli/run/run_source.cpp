@@ -3,10 +3,10 @@
 
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
-#include "bench/cli/options/link_option.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
 #include "bench/cli/options/strategy_selection.hpp"
+#include "bench/cli/run/run_networks.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
@@ -35,11 +35,12 @@ StrategySelection selection_of(const RunArguments& arguments) {
 RunSource from_result(const RunArguments& arguments, const std::filesystem::path& file) {
   StoredRun stored = load_stored_run(file);
   if (!arguments.compressors.empty() || !arguments.link.empty() || arguments.model.grad_dtype ||
-      !arguments.ratios.empty() ||
+      !arguments.ratios.empty() || arguments.networks != NamedNetworks() ||
       (!arguments.device.empty() && device_kind(arguments.device) != stored.config.device)) {
     throw InputError(
         fmt::format("{} is repeated as it was measured: leave out --compressor, "
-                    "--comm-ratio, --link, --device and --grad-dtype, or run its config",
+                    "--comm-ratio, --link, the flags for networks, --device and --grad-dtype, or "
+                    "run its config",
                     file.string()));
   }
   if (!arguments.options.empty() || !arguments.caps.empty() || !arguments.rank.swept.empty() ||
@@ -113,10 +114,8 @@ RunSource from_file(const RunArguments& arguments) {
   const auto gpu = compute ? compute->find("accelerator") : std::nullopt;
   if (gpu && arguments.model.accelerator.empty())
     std::ranges::move(gpu_name_notes(gpu->text(), false), std::back_inserter(source.notes));
-  if (const auto link = parse_link(arguments.link)) {
-    check_link_suits_device(device_of(request), arguments.link);
-    request.link = {link->a_us, link->gbps};
-  }
+  use_network_flags(arguments.link, arguments.networks, request);
+  use_batches_of(device_of(request), request.workloads);
   use_ratios_in_config(request.workloads, arguments.ratios, root);
   use_models(arguments, source);
   // No default on CPUs depends on the shapes, so model files are read only once there.
@@ -130,8 +129,8 @@ RunSource from_flags(const RunArguments& arguments) {
     throw InputError(
         "CONFIG is required, or else a model, as in --model resnet50 --batch 32 --ranks 2");
   workloads = with_ratios(workloads, arguments.ratios, !arguments.lists.batches.empty());
-  RunRequest request = measuring_request(arguments.model, std::move(workloads),
-                                         device_kind(arguments.device), arguments.link);
+  RunRequest request =
+      measuring_request(arguments.model, std::move(workloads), device_kind(arguments.device), "");
   request.name = name_with_models("", model_words(arguments));
   request.strategies = strategies_named({"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal",
                                          "robust", "priority", "deferred_gather"},
@@ -139,6 +138,7 @@ RunSource from_flags(const RunArguments& arguments) {
   request.iterations.max = 40;
   request.budget_ns = parse_duration("15m");
   use_rank_flags(arguments.rank, request.flags);
+  use_network_flags(arguments.link, arguments.networks, request);
   return {.request = std::move(request)};
 }
 

@@ -4,10 +4,10 @@
 #pragma once
 
 #include "bench/config/json_member.hpp"
+#include "bench/config/run_config.hpp"
 #include "bench/measure/calibration/overlap_costs.hpp"
 #include "bench/measure/cluster_check/link_survey.hpp"
 #include "bench/result/result.hpp"
-#include "bench/runtime/collective/emulated_link.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -40,11 +40,11 @@ struct CalibrationRecord {
   Nanoseconds budget_ns = 0;
   Bytes largest = 0;
   std::string device;
-  std::string communicator;           ///< algorithm, transport, addresses
-  std::optional<LinkModel> link;      ///< emulated
-  std::optional<double> link_gbps;    ///< the slowest link's nominal or emulated speed
-  std::string load;                   ///< the compute that beside_compute overlapped with, or ""
-  std::optional<LayerRecord> layers;  ///< only if a model was given
+  std::string communicator;             ///< algorithm, transport, addresses
+  std::optional<RunConfig::Link> link;  ///< emulated
+  std::optional<double> link_gbps;      ///< the slowest link's nominal or emulated speed
+  std::string load;                     ///< the compute that beside_compute overlapped with, or ""
+  std::optional<LayerRecord> layers;    ///< only if a model was given
   std::vector<Calibration> calibrations;
   std::optional<Calibration> copies;
   std::string profile;                   ///< the file; "" where none was written

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/calibration/rank_group.hpp"
 
+#include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
 
 #include <fmt/format.h>
@@ -13,20 +14,6 @@ namespace {
 // A variant whose largest size falls short of another one's by this factor is not used, because
 // plans depend on large sizes.
 constexpr Bytes kMaxSizeShortfall = 16;
-
-std::optional<CollectiveCost>& cost_of(CollectiveCosts& costs, Collective collective) {
-  switch (collective) {
-    case Collective::kAllGather:
-      return costs.all_gather;
-    case Collective::kReduceScatter:
-      return costs.reduce_scatter;
-    case Collective::kAllToAll:
-      return costs.all_to_all;
-    case Collective::kAllReduce:
-      break;
-  }
-  return costs.all_reduce;
-}
 
 std::optional<CostModel>& variant_of(CollectiveCost& cost, CostVariant variant) {
   switch (variant) {
@@ -50,6 +37,27 @@ Bytes largest_measured(const MeasuredCosts& measured) {
 }
 
 }  // namespace
+
+HeldNetwork held_network(std::string name, double gbps, int ranks, const CollectiveCosts& costs) {
+  const auto time = [](const std::optional<CollectiveCost>& cost) {
+    return cost ? HeldNetwork::Time(cost->planning()) : HeldNetwork::Time();
+  };
+  return {.name = std::move(name),
+          .ranks = ranks,
+          .gbps = gbps,
+          .all_reduce = time(costs.all_reduce),
+          .reduce_scatter = time(costs.reduce_scatter),
+          .all_gather = time(costs.all_gather),
+          .all_to_all = time(costs.all_to_all)};
+}
+
+// A slow link that a ratio speeds up stands for the slowed link of several GPUs, whose waits hold
+// the same SMs at every rate.
+HeldNetwork held_network(const RunConfig::Link& link, int ranks, const LinkWaits& waits) {
+  const RunConfig::Link slowed = with_waits(link, waits);
+  return held_network(fmt::format("an emulated link of {} us and {} Gbit/s", link.a_us, link.gbps),
+                      std::min(link.gbps, slowed.gbps), ranks, nominal_costs(slowed, ranks));
+}
 
 std::string unsupported_topology(const std::vector<ChoiceConfig>& compressors,
                                  const std::vector<std::string>& places) {

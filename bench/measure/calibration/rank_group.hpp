@@ -15,7 +15,7 @@
 namespace mergewise {
 
 struct RankGroup {
-  int ranks = 1;  ///< The number of ranks that the costs describe. One GPU may emulate several.
+  int ranks = 1;  ///< Those that the calibrated costs describe. One GPU may emulate several.
   Connection connection;
   CollectiveCosts costs;                              ///< what was calibrated so far
   std::map<std::string, CompressorCost> compressors;  ///< calibrated costs by compressor label
@@ -45,6 +45,13 @@ struct RankGroup {
     return choose_topology(compressor_spec(compressor.id, compressor.options), places);
   }
 };
+
+/// Returns a network with these costs. `name` and `gbps` are as in HeldNetwork.
+[[nodiscard]] HeldNetwork held_network(std::string name, double gbps, int ranks,
+                                       const CollectiveCosts& costs);
+/// Returns a config's link among this many ranks, with the waits that a ratio adds to it.
+[[nodiscard]] HeldNetwork held_network(const RunConfig::Link& link, int ranks,
+                                       const LinkWaits& waits = {});
 
 /// Returns why one of the compressors cannot run on ranks with these `places`, or "" if all can.
 [[nodiscard]] std::string unsupported_topology(const std::vector<ChoiceConfig>& compressors,

@@ -50,8 +50,7 @@ void check_sum(Device& device, Communicator& all) {
 void connect_all(CheckRecord& record, ControlPlane& control, Backend& backend,
                  const NetworkOptions& network) {
   control.set_phase("connecting all ranks");
-  const Connection all =
-      backend.connect(control, control.size(), network, std::nullopt, control.size());
+  const Connection all = backend.connect(control, control.size(), network, std::nullopt);
   check_sum(backend.device(), *all.communicator());
   record.untimed = why_untimed(all.flags);
   const auto libraries = control.gather(all.communicator()->library());

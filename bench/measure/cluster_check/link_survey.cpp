@@ -104,7 +104,7 @@ class RoundRunner {
       plane =
           make_two_rank_control_plane(control_, first, second, fmt::format("{}/{}", scope, first));
       try {
-        connection = backend_.connect(*plane, 2, network_, std::nullopt, 2);
+        connection = backend_.connect(*plane, 2, network_, std::nullopt);
         mine.times = probe_pair(backend_.device(), *connection.communicator(), limits_.largest);
       } catch (const BackendError& error) {
         throw BackendError(

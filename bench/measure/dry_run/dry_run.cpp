@@ -71,7 +71,7 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
   set.job = &job;
   RatioRule rule = settings.config.ratio_rule;
   if (settings.real_compute && !settings.on_gpus()) use_cpu_times(job.workload, rule);
-  const int ranks = settings.costed_ranks(set.ranks);
+  const int ranks = set.ranks;
   SetCosts costs = costs_of(settings, set, job.workload,
                             ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
   if (job.ratio && !set.stored()) {
@@ -217,9 +217,9 @@ std::string fitting_text(const RunSettings& settings, const DryRun& run) {
       "{} {}; together they need about {}, assuming {}{}",
       run.fitting_cases == run.cases ? "all" : fmt::format("about {} of", run.fitting_cases),
       counted(static_cast<std::int64_t>(run.cases), "case"), minutes_text(run.needed_ns), layers,
-      config.link ? "the emulated link"
-                  : fmt::format("{} Gbit/s for a network that is not yet measured",
-                                assumed_gbps(settings)));
+      config.holds_collectives() ? (config.link ? "the emulated link" : "the named networks")
+                                 : fmt::format("{} Gbit/s for a network that is not yet measured",
+                                               assumed_gbps(settings)));
   if (run.search_ns > 0) {
     text += fmt::format("; {} of that is for searches that time their candidate plans",
                         minutes_text(run.search_ns));
@@ -256,11 +256,16 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
     }
     const bool chosen = job.ratio && job.ratio->by_batch;
     const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
-    rows.push_back({job.workload.name + batch + requested_ratio_text(job.ratio),
+    const std::string network = job.network ? ", " + job.network->title() : "";
+    rows.push_back({job.workload.name + batch + requested_ratio_text(job.ratio) + network,
                     label_of(set.asked.compressor), strategies, std::to_string(set.asked.ranks),
                     std::to_string(set.cases), human_bytes(set.memory)});
   }
   const bool gpu = settings.on_gpus();
+  const RunConfig& config = settings.config;
+  if (const int most = std::ranges::max(config.job_ranks()); most > config.most_running_ranks())
+    skipped +=
+        fmt::format("Processes:    {}, for up to {} ranks\n", config.most_running_ranks(), most);
   return fmt::format(
       "Device: {}; collective library: {}\n\n{}\n{}Cases:        {}\n"
       "Memory:       at least {} {}\nLongest time: {}\nWill fit:     {}\n"
@@ -285,6 +290,8 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
                       {"skipped", set.skipped},
                       {"cases", set.cases},
                       {"memory_bytes", set.memory}});
+    groups.back()["running_ranks"] = config.running_ranks(set.asked.ranks);
+    if (job.network) groups.back()["network"] = job.network->title();
     if (!set.out_of_reach.empty()) groups.back()["reason"] = set.out_of_reach;
     if (job.ratio) groups.back()["requested_comm_ratio"] = job.ratio->requested;
   }

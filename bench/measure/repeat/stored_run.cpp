@@ -44,9 +44,12 @@ RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
   plain["strategies"] = "all";
   plain.erase("strategies_by_compressor");
   plain.at("compute").erase("accelerator");
+  const bool has_clusters = plain.contains("/link/clusters"_json_pointer);
+  if (has_clusters) plain["link"]["clusters"] = {"ethernet_10g"};
   RunConfig config =
       run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
   config.compute.accelerator = stored.at("compute").at("accelerator");
+  if (has_clusters) config.networks.value().clusters = stored.at("link").at("clusters");
   config.strategies = stored_choices(stored.at("strategies"));
   const json pairs = stored.value("strategies_by_compressor", json::object());
   for (const auto& [id, list] : pairs.items())
@@ -88,6 +91,8 @@ LoadedWorkload stored_workload(const JobRecord& job, const Profile& profile,
   loaded.workload.name = job.model;
   loaded.workload.batch = job.batch;
   loaded.ratio = job.ratio_fit;
+  if (!job.cluster.empty())
+    loaded.network = {.cluster = job.cluster, .gbps = job.gbps, .latency_us = job.latency_us};
   loaded.workload.times_from = job.times_from;
   for (const TimesKind kind : {TimesKind::kModeled, TimesKind::kMeasured}) {
     if (job.times == name_of(kind)) loaded.workload.times = kind;
@@ -126,10 +131,17 @@ void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& 
     loaded->cases->compressors.push_back(compressor);
   const auto [set, is_new] = loaded->stored.try_emplace({record.job.ranks, label_of(compressor)});
   if (is_new) set->second.profile = profile;
+  if (auto& network = loaded->network) {
+    network->costs[record.job.ranks] = {profile.all_reduce, profile.all_gather,
+                                        profile.reduce_scatter, profile.all_to_all};
+    if (record.job.one_node)
+      network->gpus_per_node = std::max(network->gpus_per_node, record.job.ranks);
+  }
   if (!profile.all_reduce || profile.compressor != compressor.id ||
       profile.grad_dtype != run.config.grad_dtype ||
       !std::ranges::equal(profile.tensors, loaded->tensor_bytes(), {}, &ProfileTensor::bytes) ||
-      std::ranges::count(run.config.ranks, record.job.ranks) == 0 ||
+      std::ranges::count(run.config.job_ranks(), record.job.ranks) == 0 ||
+      loaded->network.has_value() != (run.config.networks && record.job.ranks > 1) ||
       (is_new && config_entries(run.workloads).back() >= run.config.workloads.size()))
     throw InputError(kCasesDoNotFit);
   set->second.plans.push_back(plan_to_repeat(record, set->second.profile));
@@ -212,8 +224,10 @@ StoredRun stored_run(const std::filesystem::path& file) {
   run.config = stored_config(*result.config, file);
   const json setup = result.setup->is_null() ? json::object() : *result.setup;
   run.ranks = setup.value("ranks", std::ranges::max(run.config.ranks));
+  if (run.config.networks) run.config.processes = run.ranks;
   run.ranks_per_host = setup.value("ranks_per_host", std::vector<int>());
   run.started = setup.value("repeats", result.started);
+  run.link_costs = setup.value("link_costs", "");
   for (const CaseRecord& record : result.cases) add_stored_case(record, result, run);
   if (run.workloads.empty()) throw InputError("it has no cases: run its config instead");
   for (const LoadedWorkload& job : run.workloads) check_sped_up_link(run.config, job);

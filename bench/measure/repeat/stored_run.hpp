@@ -19,6 +19,7 @@ struct StoredRun {
   std::vector<std::string> notes;
   /// For each of the config's workloads, the digest of the file that was measured, or "".
   std::vector<std::string> file_digests;
+  std::string link_costs;  ///< the digest of its named networks, or ""
 };
 
 /// Only real GEMMs need the model, whose file is looked for at its stored path and beside the

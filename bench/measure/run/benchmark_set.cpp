@@ -36,7 +36,7 @@ std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::str
   for (std::size_t i = 0; i < labels.size(); ++i) {
     const PlannedStrategy& strategy = set.strategies[i];
     cases.push_back(
-        {fmt::format("{} / {}, {}", set.asked.title(), labels[i], counted(set.asked.ranks, "rank")),
+        {fmt::format("{} / {}, {}", set.asked.title(), labels[i], set.asked.ranks_title()),
          strategy.planned.plan, strategy.hash});
     cases[i].range = fmt::format("{}, {}, {}", range, labels[i], label_of(set.asked.compressor));
     cases[i].predicted_ns = strategy.planned.timeline.iteration_ns;
@@ -85,8 +85,10 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
 
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
-  if (replay.link != nullptr)
-    settings.link_counts = [link = replay.link] { return link->counts(); };
+  settings.has_link = config.holds_collectives();
+  settings.link = replay.link;
+  // With one process, compute alone is the step of one rank, and so the base of the efficiency.
+  if (config.networks && config.most_running_ranks() == 1) settings.rounds_per_compute_alone = 1;
   return settings;
 }
 

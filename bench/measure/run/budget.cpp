@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/budget.hpp"
 
+#include "bench/loaders/workload_profile.hpp"
 #include "bench/runtime/timing/timed_case.hpp"
 
 #include <algorithm>
@@ -50,9 +51,12 @@ Nanoseconds guess_step(const RunConfig& config, const CaseSet& set, Nanoseconds 
       modeled_ns > 0 ? workload.backward_ns() * (passes_ns / modeled_ns) : 0;
   const Nanoseconds step = config.accumulation * passes_ns;
   if (set.waits()) return step + set.job->ratio.value().requested * backward / 2;
-  if (!config.link || set.compressor.id != "none") return step;
-  const Nanoseconds transfer = LinkModel{config.link->a_us, config.link->gbps}.all_reduce(
-      set.job->total_bytes(), std::max(set.ranks, config.link->ranks));
+  const bool is_held = set.ranks > 1 && config.holds_collectives();
+  if (!is_held || set.compressor.id != "none") return step;
+  const CollectiveCosts costs =
+      config.link ? nominal_costs(*config.link, set.ranks) : *set.named_costs();
+  if (!costs.all_reduce) return step;
+  const Nanoseconds transfer = costs.all_reduce->planning()(set.job->total_bytes());
   return step + std::max(transfer / 2, transfer - backward);
 }
 

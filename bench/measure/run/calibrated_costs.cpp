@@ -40,7 +40,7 @@ void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept
   layer_times_.clear();
   bucket_overheads_.clear();
   calibrate_group();
-  const int ranks = testbed_.ranks();
+  const int ranks = testbed_.group().ranks;
   const auto first_set = [this, ranks](const LoadedWorkload& job) {
     return set_of(settings_.config, job, ranks, compressors_of(settings_.config, job).front());
   };
@@ -70,11 +70,13 @@ void CalibratedCosts::calibrate_group() {
     if (!job.costs.all_reduce) largest = std::max(largest, job.total_bytes());
   }
   if (largest == 0) return;
-  const auto collectives = needed_collectives(settings_, group, largest);
+  auto collectives = needed_collectives(settings_, group, largest);
+  if (config.networks) collectives.clear();
   all_reduce_bytes_ = collectives.empty() ? largest : collectives.front().largest;
   std::vector<ChoiceConfig> compressors = config.compressors;
   std::erase_if(compressors, [&](const ChoiceConfig& choice) {
-    return choice.id == "none" || !group.refusal(choice).empty();
+    const bool lacks_exchange = config.networks && group.topology(choice).hierarchical();
+    return choice.id == "none" || lacks_exchange || !group.refusal(choice).empty();
   });
   const Nanoseconds time = budget_.calibration_share(collectives.size() + compressors.size());
   const auto on_ranks = [&](const std::string& what) {
@@ -113,8 +115,8 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
   const BatchResizer resizer(job);
   std::vector<GradientMemory> of_sets;
   for (const ChoiceConfig& compressor : compressors_of(settings_.config, job)) {
-    of_sets.push_back(
-        gradient_memory(settings_, set_of(settings_.config, job, testbed_.ranks(), compressor)));
+    of_sets.push_back(gradient_memory(
+        settings_, set_of(settings_.config, job, testbed_.group().ranks, compressor)));
   }
   std::int64_t largest = largest_batch([&](std::int64_t batch) {
     try {
@@ -134,7 +136,7 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
       throw StoppedBySignal();
     const LoadedWorkload probe = resizer.at(batch);
     testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
-    const Replay replay = testbed_.make_replay({&probe, testbed_.ranks()});
+    const Replay replay = testbed_.make_replay({&probe, testbed_.group().ranks});
     if (replay.replayer) replay.replayer->set_ranges({});
     const auto& times = time_layers(probe.workload, replay.replayer.get()).backward_ns;
     return from_rank0(control, std::accumulate(times.begin(), times.end(), 0.0));
@@ -163,6 +165,7 @@ SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
   SetCosts costs = costs_of(settings_, set, layers, collectives, group.compressors);
   if (set.job->costs.all_reduce) return costs;
   costs.calibrations = group.calibrations;
+  if (settings_.config.networks) return costs;
   costs.profile.has_idle_costs = settings_.real_compute;
   if (all_reduce_bytes_ < set.job->total_bytes())
     costs.profile.all_reduce_measured_bytes = all_reduce_bytes_;
@@ -193,7 +196,7 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
       job.total_bytes() > 0)
     profile.pack = profile.unpack = measure_copies(job.total_bytes());
   if (job.costs.all_reduce ||
-      from_rank0(testbed_.control, int{testbed_.group().ranks > 1 && testbed_.has_clock()}) == 0)
+      from_rank0(testbed_.control, int{set.ranks > 1 && testbed_.has_clock()}) == 0)
     return costs;
   const OverlapCosts overlap = measure_overlap(set, profile, replayer);
   profile.slowdown = overlap.slowdown;
@@ -234,14 +237,15 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   const std::string compressor = label_of(set.compressor);
   if (bucket_overheads_.contains(compressor))
     return {.bucket_overhead_ns = bucket_overheads_[compressor]};
-  testbed_.announce(fmt::format("{}, {}: calibrating the cost of overlap", set.title(),
-                                counted(testbed_.group().ranks, "rank")));
+  testbed_.announce(set.title_with_ranks() + ": calibrating the cost of overlap");
   const bool real = settings_.real_compute;
   profile.bucket_overhead_ns = 0;
   Replay probe_replay;
   if (!real) {
-    const LoadedWorkload probe{
-        .workload = overhead_probe(profile.grad_dtype), .costs = {}, .ratio = set.job->ratio};
+    const LoadedWorkload probe{.workload = overhead_probe(profile.grad_dtype),
+                               .costs = {},
+                               .ratio = set.job->ratio,
+                               .network = set.job->network};
     profile.tensors = times_of(probe.workload).tensors;
     profile.forward_ns = 0;
     probe_replay =

@@ -10,6 +10,7 @@
 
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,7 @@ namespace mergewise {
 struct CaseSet {
   /// It is not owned. Once a `comm_ratio` is fitted, it has the chosen layer times or batch.
   const LoadedWorkload* job = nullptr;
-  int ranks = 1;
+  int ranks = 1;  ///< of the job, for which fewer processes may stand
   ChoiceConfig compressor{"none", {}};
   CompressorSpec spec{};                           ///< with the run's seed
   std::optional<CompressorCost> simulated_cost{};  ///< what steps wait for instead of kernels
@@ -33,6 +34,14 @@ struct CaseSet {
     return job->ratio && job->ratio->slowed ? std::optional(job->ratio->slowed->waits)
                                             : std::nullopt;
   }
+  /// Returns the costs of its named network, or null.
+  [[nodiscard]] const CollectiveCosts* named_costs() const {
+    return job->network ? &job->network->costs.at(ranks) : nullptr;
+  }
+  /// Returns why its named network cannot send this collective, or "".
+  [[nodiscard]] std::string refusal(Collective collective) const;
+  /// Returns why its named network cannot send the compressor's messages, or "".
+  [[nodiscard]] std::string refusal() const;
   /// Returns the key that its cases will have.
   [[nodiscard]] SetKey key() const;
   /// Counts the plans of the strategies, of commands and of a repeated result.
@@ -42,15 +51,24 @@ struct CaseSet {
   /// Names the set in messages: "resnet50 with topk, comm_ratio 2".
   [[nodiscard]] std::string title() const;
   [[nodiscard]] std::string title_with_ranks() const;
+  /// Returns "4 ranks", and the name of any named network.
+  [[nodiscard]] std::string ranks_title() const;
 };
 
 [[nodiscard]] CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
                              const ChoiceConfig& compressor);
 
+/// Returns the latency and the rate of an all-reduce on the set's named network, which it must
+/// have.
+[[nodiscard]] RunConfig::Link named_link(const CaseSet& set);
+
 /// Returns the sets in the order in which they are measured, without the `finished` ones. They
 /// point into `settings`.
 [[nodiscard]] std::vector<CaseSet> list_sets(const RunSettings& settings,
                                              const std::set<SetKey>& finished = {});
+
+/// Returns a digest of the costs of all jobs' named networks, or "" if they have none.
+[[nodiscard]] std::string digest_of_networks(std::span<const LoadedWorkload> workloads);
 
 /// Returns the keys of the sets that these records belong to, for list_sets().
 [[nodiscard]] std::set<SetKey> sets_of(const std::vector<CaseRecord>& records);

@@ -145,10 +145,11 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
   auto set = sets.begin();
   for (; set != sets.end(); ++set) {
     if (options.before_set) options.before_set(open_cases(set), set->title());
-    const bool new_ranks = set->ranks != testbed.ranks();
+    const int running_ranks = config.running_ranks(set->ranks);
+    const bool new_ranks = running_ranks != testbed.ranks();
     if (!starts(new_ranks)) break;
     if (new_ranks) {
-      preparer.connect(set->ranks, sets, options.fits);
+      preparer.connect(running_ranks, sets, options.fits);
       budget.calibrated(guess_needs(config, sets), sets_that_search(sets, preparer));
       if (set == sets.begin() && !budget.limited()) announce_duration(testbed, preparer, sets);
     }

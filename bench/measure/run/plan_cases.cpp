@@ -36,8 +36,14 @@ class StreamModels {
   std::map<CommunicationStream, Model> models_;
 };
 
-std::string refusal(const Planners& planners, const std::vector<Collective>& collectives) {
-  return planners.refusal ? planners.refusal(collectives) : "";
+// A compressor that cannot send rules out every plan of its set.
+std::string refusal(const CaseSet& set, const Planners& planners,
+                    const std::vector<Collective>& collectives) {
+  std::string why = set.refusal();
+  for (const Collective collective : collectives) {
+    if (why.empty()) why = set.refusal(collective);
+  }
+  return why.empty() && planners.refusal ? planners.refusal(collectives) : why;
 }
 
 void add_strategy(PlannedSet& set, const ChoiceConfig& choice, StreamModels& models,
@@ -58,12 +64,13 @@ void add_strategy(PlannedSet& set, const ChoiceConfig& choice, StreamModels& mod
       !obstacle.empty())
     return leave_out(fmt::format("a replay of '{}' {}", choice.id, obstacle));
   try {
-    if (const std::string why = refusal(planners, strategy->collectives(model, choice.options));
+    if (const std::string why =
+            refusal(set.asked, planners, strategy->collectives(model, choice.options));
         !why.empty())
       return leave_out(why);
     // A profile may have the cost of a collective that the library refuses. A strategy that can do
     // without it then sends only its buckets.
-    const bool is_reduced = !refusal(planners, strategy->optional_collectives()).empty();
+    const bool is_reduced = !refusal(set.asked, planners, strategy->optional_collectives()).empty();
     own.planned =
         planners.search && strategy->searches()
             ? evaluate_plan(planners.search(*strategy, model, own), recorded, model, optima)
@@ -86,7 +93,7 @@ void add_ready_plan(PlannedSet& set, const ReadyPlan& ready, StreamModels& model
   if (ready.plan.groups.empty()) return set.left_out.push_back({own, ready.reason, ready.failed});
   std::vector<Collective> collectives = model.transfer_collectives();
   for (const Group& group : ready.plan.groups) collectives.push_back(group.collective);
-  if (const std::string why = refusal(planners, collectives); !why.empty())
+  if (const std::string why = refusal(set.asked, planners, collectives); !why.empty())
     return set.left_out.push_back({own, why});
   own.planned = evaluate_plan(ready.plan, ready.options, model, optima);
   own.hash = hash_of(set.asked, ready.plan);

@@ -92,6 +92,7 @@ void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
 void find_other_plans(PlannedSet& set, const std::optional<RunConfig::Link>& link) {
   // A slowed emulated link has a rate that we chose.
   if (set.costs.calibrations.empty() || (link && set.asked.waits())) return;
+  if (set.asked.job->network) return;
   plan_again(set, at_interval_end(set, &CalibrationPoint::low_ns), "low");
   plan_again(set, at_interval_end(set, &CalibrationPoint::high_ns), "high");
   if (link) plan_again(set, on_nominal_link(set.costs.profile, *link), "link");

@@ -34,7 +34,7 @@ EvaluatorSettings search_settings(const Testbed& testbed, const CaseSet& set,
                                   const std::string& strategy, const Budget& budget) {
   const RunConfig& config = testbed.settings.config;
   EvaluatorSettings settings;
-  settings.label = fmt::format("{} / {}, {}", set.title(), strategy, counted(set.ranks, "rank"));
+  settings.label = fmt::format("{} / {}, {}", set.title(), strategy, set.ranks_title());
   settings.schedule.block = config.iterations.block;
   settings.schedule.block_limit_ns = config.deadline_ns / 4;
   if (budget.limited()) {

@@ -5,6 +5,7 @@
 #include "bench/core/text.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
 #include "bench/measure/cluster_check/stragglers.hpp"
 #include "bench/measure/run/stored_costs.hpp"
@@ -165,7 +166,7 @@ std::optional<CompressionRecord> compression_of(const SetRecords& of,
   record.options = stored_options(record.id, set.compressor.options);
   record.dense_bytes = model.bytes(0, model.tensor_count());
   const bool in_rounds = set.spec.bits != 0;
-  const int ranks = of.settings.costed_ranks(set.ranks);
+  const int ranks = set.ranks;
   const std::size_t kept =
       in_rounds ? 0 : make_host_compressor(set.spec)->state_floats() * sizeof(float);
   record.memory_bytes =
@@ -212,7 +213,9 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
                             .times = costs.times,
                             .times_from = costs.times_from,
                             .ratio_fit = set.job->ratio,
-                            .ranks = set.ranks},
+                            .ranks = set.ranks,
+                            .running_ranks = of.settings.config.running_ranks(set.ranks),
+                            .accumulation = of.settings.config.accumulation},
                     .set = {.compressor = label_of(set.compressor),
                             .profile = of.profile_key(),
                             .topology = set.spec.bits != 0 ? of.site.topology.name() : "",
@@ -227,6 +230,12 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
                                   .within_optimal = strategy.within_optimal,
                                   .bound_ns = strategy.planned.bound_ns},
                     .timed = {.communicator = of.site.communicator}};
+  if (const auto& network = set.job->network) {
+    record.job.cluster = network->cluster;
+    record.job.gbps = network->gbps;
+    record.job.latency_us = network->latency_us;
+    record.job.one_node = set.ranks <= network->gpus_per_node;
+  }
   if (costs.too_large_to_train) record.outcome.flags.add(Flag::kTooLargeToTrain);
   record.set_plan(strategy.planned.plan);
   record.predicted.set_timeline(strategy.planned.timeline);
@@ -254,7 +263,7 @@ CaseRecord skipped_record(const SetRecords& of, const SkippedStrategy& left_out)
 double uncompressed_bytes_sent(const SetRecords& of, const MergePlan& plan) {
   Profile profile = of.set.costs.profile;
   // A profile with given costs need not name its ranks.
-  profile.ranks = of.settings.costed_ranks(of.set.asked.ranks);
+  profile.ranks = of.set.asked.ranks;
   return ring_bytes(messages_of(TimeModel(profile), plan));
 }
 
@@ -279,6 +288,8 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
     record.compute_alone_ns = median(benchmark.compute_alone_ns);
   }
 
+  record.timed.compute_alone_rounds_ns = benchmark.compute_alone_rounds_ns;
+
   record.recorded.breakdown = measured.breakdown;
   // Cases with the same plan share one recording.
   const auto& stamps = measured.stamps.empty() && measured.breakdown
@@ -295,12 +306,12 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
     record.recorded.device_records->tax_ns.reset();
   record.recorded.compute_slowdown_ns =
       compute_slowdown(of.settings, record, benchmark.compute_balances);
-  if (config.link) {
-    LinkModel link{config.link->a_us, config.link->gbps};
-    if (const auto waits = of.set.asked.waits()) link = link.slowed(*waits);
+  if (const CaseSet& set = of.set.asked; config.link || set.job->network) {
+    const RunConfig::Link link =
+        config.link ? with_waits(*config.link, set.waits().value_or(LinkWaits{})) : named_link(set);
     record.timed.link = LinkRecord{link.a_us,
                                    link.gbps,
-                                   of.settings.costed_ranks(record.job.ranks),
+                                   record.job.ranks,
                                    measured.link.collectives,
                                    measured.link.overran,
                                    overrun_cost(record, measured)};
@@ -336,8 +347,9 @@ void add_slow_hosts(std::vector<CaseRecord>& records, const Site& site,
 
 std::string SetRecords::profile_key() const {
   const LoadedWorkload& job = *set.asked.job;
-  std::string key = fmt::format("{}/batch {}/{} ranks", job.workload.name, job.workload.batch,
-                                settings.costed_ranks(set.asked.ranks));
+  std::string key =
+      fmt::format("{}/batch {}/{} ranks", job.workload.name, job.workload.batch, set.asked.ranks);
+  if (job.network) key += "/" + job.network->title();
   if (job.ratio) key += fmt::format("/ratio {}", job.ratio->requested);
   return set.asked.compressor.id == "none" ? key : key + "/" + label_of(set.asked.compressor);
 }
@@ -365,8 +377,15 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
 
 std::vector<TraceCase> SetRecords::traces(const BenchmarkResult& benchmark) const {
   const Workload& workload = set.asked.job->workload;
-  const auto namesakes = std::ranges::count_if(
-      settings.workloads, [&](const auto& other) { return other.workload.name == workload.name; });
+  const auto namesakes =
+      std::ranges::count_if(settings.workloads,
+                            [&](const auto& other) {
+                              const bool is_same_on_networks =
+                                  settings.config.networks &&
+                                  other.workload.batch == workload.batch;
+                              return other.workload.name == workload.name && !is_same_on_networks;
+                            }) +
+      (settings.config.networks ? 1 : 0);
   const std::string batch = namesakes > 1 ? fmt::format(", batch {}", workload.batch) : "";
   const auto untimed = why_untimed(site.flags);
   const std::vector<std::string> labels = set.labels();
@@ -374,7 +393,7 @@ std::vector<TraceCase> SetRecords::traces(const BenchmarkResult& benchmark) cons
   for (std::size_t i = 0; i < labels.size(); ++i) {
     if (benchmark.cases[i].spans.empty()) continue;
     traces.push_back({fmt::format("{} {}{}, {}{}", set.asked.title(), labels[i], batch,
-                                  counted(set.asked.ranks, "rank"), untimed ? ": " + *untimed : ""),
+                                  set.asked.ranks_title(), untimed ? ": " + *untimed : ""),
                       benchmark.cases[i].spans, set.strategies[i].planned.timeline});
   }
   return traces;

@@ -22,10 +22,6 @@ struct RunSettings {
   [[nodiscard]] bool link_follows_batch() const {
     return on_gpus() && real_compute && config.link && config.link->follows_batch;
   }
-  /// Returns the number of ranks that costs describe. One GPU may emulate several.
-  [[nodiscard]] int costed_ranks(int running) const {
-    return config.link && config.link->ranks > 0 ? config.link->ranks : running;
-  }
 };
 
 }  // namespace mergewise

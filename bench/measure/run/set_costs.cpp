@@ -14,8 +14,9 @@ SetCosts costs_of(const RunSettings& settings, const CaseSet& set, const Workloa
                   const std::map<std::string, CompressorCost>& compressors) {
   const LoadedWorkload& job = *set.job;
   const bool own = job.costs.all_reduce.has_value();
-  Profile profile =
-      make_profile(layers, settings.costed_ranks(set.ranks), own ? job.costs : collectives);
+  const CollectiveCosts* const named = set.named_costs();
+  const CollectiveCosts& given = named != nullptr ? *named : job.costs;
+  Profile profile = make_profile(layers, set.ranks, own || named != nullptr ? given : collectives);
   profile.accumulation = settings.config.accumulation;
   profile.pack = job.profile.pack;
   profile.unpack = job.profile.unpack;

@@ -19,8 +19,8 @@ struct SetCosts {
   bool too_large_to_train = false;
 };
 
-/// `layers` has the job's layer times. The job's own costs, and those of a repeated result, take
-/// the place of `collectives` and of `compressors`, which is by label.
+/// `layers` has the job's layer times. The job's own costs, those of its named network and those
+/// of a repeated result take the place of `collectives` and of `compressors`, which is by label.
 [[nodiscard]] SetCosts costs_of(const RunSettings& settings, const CaseSet& set,
                                 const Workload& layers, const CollectiveCosts& collectives,
                                 const std::map<std::string, CompressorCost>& compressors = {});

@@ -31,7 +31,8 @@ std::vector<FittedJob> SetPreparer::search_batches(const CaseSet& set) {
 }
 
 bool SetPreparer::can_run(const CaseSet& set) {
-  return !is_skipped(set.job->ratio) && testbed_.group().refusal(set.compressor).empty();
+  return !is_skipped(set.job->ratio) && set.refusal().empty() &&
+         testbed_.group().refusal(set.compressor).empty();
 }
 
 Replay SetPreparer::load(const CaseSet& set) {

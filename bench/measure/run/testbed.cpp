@@ -23,10 +23,11 @@ namespace mergewise {
 namespace {
 
 // One rank with such a variable delays all others, and a launcher may set it on some hosts only.
+// Only rank 0 gets the findings.
 std::vector<Finding> disturbing_variables(ControlPlane& control, const HostList& hosts) {
-  const auto all = all_gather_json(control, nlohmann::json(own_gpu_variables()));
+  const auto all = gather_json(control, nlohmann::json(own_gpu_variables()));
   std::vector<Finding> findings;
-  for (std::size_t rank = 0; rank < hosts.of_rank.size(); ++rank) {
+  for (std::size_t rank = 0; rank < std::min(all.size(), hosts.of_rank.size()); ++rank) {
     for (const Finding& own : variable_findings(all[rank].get<GpuVariables>())) {
       auto same = std::ranges::find(findings, own.text, &Finding::text);
       if (same == findings.end()) same = findings.insert(same, own);
@@ -53,6 +54,13 @@ std::map<Collective, std::string> refused_collectives(ControlPlane& control,
   return refused;
 }
 
+HeldNetwork network_of(const RunConfig& config, const CaseSet& set) {
+  if (config.link) return held_network(*config.link, set.ranks, set.waits().value_or(LinkWaits{}));
+  if (!set.job->network) return {};
+  return held_network(set.job->network->title(), named_link(set).gbps, set.ranks,
+                      *set.named_costs());
+}
+
 }  // namespace
 
 Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions network, Backend& own)
@@ -66,10 +74,11 @@ Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions netwo
 
 void Testbed::check_memory() {
   const std::vector<CaseSet> sets = list_sets(settings);
-  for (const int ranks : settings.config.ranks) {
+  for (const int of_job : settings.config.job_ranks()) {
+    const int ranks = settings.config.running_ranks(of_job);
     control.choose(ranks);
     for (const CaseSet& set : sets) {
-      if (set.ranks != ranks) continue;
+      if (set.ranks != of_job) continue;
       try {
         check_memory(gradient_memory(settings, set), least_layers(settings, *set.job), ranks);
       } catch (const BackendError& error) {
@@ -91,24 +100,26 @@ void Testbed::connect(int ranks, Nanoseconds time_ns) {
   const RunConfig& config = settings.config;
   control.choose(ranks);
   announce(fmt::format("connecting {}", counted(ranks, "rank")));
-  std::optional<LinkModel> link;
-  if (config.link) link = LinkModel{config.link->a_us, config.link->gbps};
+  const int calibrated_ranks = config.link && config.link->ranks > 0 ? config.link->ranks : ranks;
+  std::optional<HeldNetwork> held;
+  if (config.link) held = held_network(*config.link, calibrated_ranks);
+  if (config.networks) held.emplace();  // Each set brings its own.
   const auto connection = [&](const RunConfig::Nccl& nccl) {
     backend.set_nccl_options(nccl);
-    return backend.connect(control, ranks, network_, link, settings.costed_ranks(ranks));
+    return backend.connect(control, ranks, network_, held);
   };
   sweep_.clear();
   RankGroup& group = groups_.emplace_back();
-  group.ranks = settings.costed_ranks(ranks);
+  group.ranks = calibrated_ranks;
   group.grad_dtype = config.grad_dtype;
   group.places = control.chosen_places();
+  // A modeled network knows nothing of these hosts, so the exchange of int8 and int4 is flat on it.
+  if (held) std::ranges::fill(group.places, "");
   group.connection = connection(gpu_options(config).nccl);
   if (settings.on_gpus()) group.refused = refused_collectives(control, group.communicator());
   site_ = {control.chosen_hosts(), list_hosts(control, ranks), group.connection.flags};
-  if (link) site_.flags.add(Flag::kLinkEmulated);
-  // An emulated link always has one host, and its own flag says that no network was measured.
-  if (!link && ranks > 1 && control.chosen_share_a_host()) site_.flags.add(Flag::kOneHost);
-  if (group.ranks == 1) site_.flags.add(Flag::kOneRank);
+  // The flag of an emulated link already says that no network was measured.
+  if (!held && ranks > 1 && control.chosen_share_a_host()) site_.flags.add(Flag::kOneHost);
   if (oversubscribed(ranks)) site_.flags.add(Flag::kOversubscribed);
   site_.neighbours = survey_neighbours(control, backend, network_, site_.host_list,
                                        group.connection, time_ns, stop_requested);
@@ -134,6 +145,8 @@ bool Testbed::has_clock() const { return !why_untimed(site_.flags); }
 
 Site Testbed::site_of(const CaseSet& set, const Profile& profile) {
   Site site = site_;
+  if (settings.config.link || set.job->network) site.flags.add(Flag::kLinkEmulated);
+  if (set.ranks == 1) site.flags.add(Flag::kOneRank);
   site.topology = group().topology(set.compressor);
   if (const Communicator* const communicator = group().communicator()) {
     site.communicator = communicator->description();
@@ -163,7 +176,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
                             const Connection& connection, const RunConfig::Nccl& nccl) {
   Replay replay{.compute = std::move(compute), .link = connection.link.get()};
   if (connection.link) {
-    connection.link->slow_down(set.waits().value_or(LinkWaits{}));
+    connection.link->hold_to(network_of(settings.config, set));
   } else if (set.waits()) {
     backend.set_nccl_options(nccl);
     replay.slowed = backend.slow_down(*connection.network, *set.waits());
@@ -196,7 +209,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
 
 std::vector<Replay> Testbed::add_swept_cases(PlannedSet& set, const Replay& replay) {
   const RunConfig& config = settings.config;
-  const char* const reason = config.link
+  const char* const reason = emulates_ranks(config)
                                  ? "not used because NCCL sends nothing over an emulated link"
                                  : "not used because one rank sends nothing: add a 'link'";
   const std::vector<PlannedStrategy> unswept = set.strategies;
@@ -228,16 +241,17 @@ void Testbed::announce(const std::string& phase) {
 
 std::string unsupported_topology(const RunSettings& settings, ControlPlane& control) {
   const RunConfig& config = settings.config;
-  if (!any_in_two_rounds(config.compressors)) return "";
+  if (!any_in_two_rounds(config.compressors) || config.networks) return "";
   PlacedRanks placed(control, settings.config.placement);
   for (const int ranks : config.ranks) {
     placed.choose(ranks);
-    std::string why = unsupported_topology(config.compressors, placed.chosen_places());
+    std::vector<std::string> places = placed.chosen_places();
+    if (config.link) std::ranges::fill(places, "");
+    std::string why = unsupported_topology(config.compressors, places);
     if (!why.empty()) return why;
     for (const ChoiceConfig& choice : config.compressors) {
       if (config.compute.simulated_compressors &&
-          choose_topology(compressor_spec(choice.id, choice.options), placed.chosen_places())
-              .hierarchical())
+          choose_topology(compressor_spec(choice.id, choice.options), places).hierarchical())
         return fmt::format(
             "the hierarchical exchange of '{}' has no simulated kernels: give it the option "
             "`topology: flat`",

@@ -31,12 +31,12 @@ class Testbed {
   /// Throws BackendError unless every set fits into memory. No rank allocates before all have
   /// checked.
   void check_memory();
-  /// Checks one set of this many ranks, and does not communicate.
+  /// Checks one set on this many running ranks, and does not communicate.
   void check_memory(const GradientMemory& gradients, const std::vector<LayerWork>& layers,
                     int ranks);
 
-  /// Chooses and connects this many ranks, for all later calls. Surveying their links takes a
-  /// part of `time_ns`.
+  /// Chooses and connects this many running ranks, for all later calls. Surveying their links takes
+  /// a part of `time_ns`.
   void connect(int ranks, Nanoseconds time_ns);
   [[nodiscard]] int ranks() const { return static_cast<int>(site_.hosts.size()); }
   [[nodiscard]] RankGroup& group() { return groups_.back(); }
@@ -49,7 +49,7 @@ class Testbed {
   /// Returns where the cases of a set run.
   [[nodiscard]] Site site_of(const CaseSet& set, const Profile& profile);
 
-  /// An emulated link gets the set's rate, also for the replays that exist already.
+  /// An emulated link gets the set's network, also for the replays that exist already.
   [[nodiscard]] Replay make_replay(const CaseSet& set);
   /// Adds a copy of each planned strategy for each setting of `nccl_sweep`. Returns a replay for
   /// each setting, which shares the compute of `replay`.

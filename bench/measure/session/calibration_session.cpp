@@ -126,6 +126,8 @@ CalibrationSession::CalibrationSession(const CalibrationRequest& request, Contro
 
 std::string CalibrationSession::connect(NetworkOptions network) {
   group_.places = PlacedRanks(control_, Placement::kPacked).chosen_places();
+  // An emulated link knows no hosts, so the exchange of int8 and int4 is flat on it.
+  if (request_.link) std::ranges::fill(group_.places, "");
   std::string rejection = unsupported_topology(request_.compressors, group_.places);
   if (!rejection.empty()) return rejection;
   network.all_pairs = any_in_two_rounds(request_.compressors) ||
@@ -133,8 +135,9 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   announce(fmt::format("connecting {}", counted(control_.size(), "rank")));
   group_.ranks = control_.size();
   record_.hosts = control_.hosts();
-  group_.connection =
-      backend_.connect(control_, group_.ranks, network, request_.link, group_.ranks);
+  std::optional<HeldNetwork> held;
+  if (request_.link) held = held_network(*request_.link, group_.ranks);
+  group_.connection = backend_.connect(control_, group_.ranks, network, held);
   record_.communicator = group_.communicator()->description();
   *record_.environment = environment_of(backend_);  // NCCL has chosen its network by now.
   record_.link_gbps = group_.connection.gbps;

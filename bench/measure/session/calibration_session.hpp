@@ -9,7 +9,6 @@
 #include "bench/distributed/control/rank.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/calibration/calibration_record.hpp"
-#include "bench/runtime/collective/emulated_link.hpp"
 #include "workloads/workload.hpp"
 
 #include <cstdint>
@@ -33,7 +32,7 @@ struct CalibrationRequest {
   DType grad_dtype = DType::kFloat32;     ///< equal to the workload's, if there is one
   DeviceKind device = DeviceKind::kCpu;
   RunConfig::Compute compute{};  ///< A GPU runs its GEMMs in this precision.
-  std::optional<LinkModel> link;
+  std::optional<RunConfig::Link> link;
   /// The largest size to measure. For an all-gather it is the total over all ranks.
   Bytes largest = 0;
   Nanoseconds budget_ns = 0;

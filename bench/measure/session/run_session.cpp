@@ -15,6 +15,7 @@
 #include "bench/result/utc_now.hpp"
 #include "bench/runtime/backend/backend.hpp"
 #include "bench/verdict/case_rows.hpp"
+#include "bench/verdict/versus.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -57,7 +58,13 @@ std::string table_output(const Result& result, const ResultWriter& writer,
 }
 
 ExitCode conclude(const ResultWriter& writer, const SessionOptions& options) {
-  const Result result = writer.snapshot();
+  Result result = writer.snapshot();
+  std::optional<InputError> unknown_baseline;  // The times are printed all the same.
+  try {
+    add_versus(result.verdict, StepEvidence(result.cases, false), options.baseline);
+  } catch (const InputError& error) {
+    unknown_baseline = error;
+  }
   const bool is_pooled_later = options.is_one_of_launches && result.complete &&
                                has_measurements(result.cases) && writer.last_error().empty();
   if (options.format == "json") {
@@ -70,6 +77,7 @@ ExitCode conclude(const ResultWriter& writer, const SessionOptions& options) {
     fmt::print("{}", table_output(result, writer, options));
   }
   writer.check_saved();
+  if (unknown_baseline && result.complete) throw InputError(*unknown_baseline);
   if (result.complete && all_jobs_skipped(result.cases)) {
     throw BackendError(all_skipped_text(result, writer.saved() ? "" : writer.file("result"),
                                         options.remedy_for_skipped(result.cases)));

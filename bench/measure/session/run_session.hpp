@@ -39,9 +39,10 @@ struct SessionOptions {
   std::vector<int> ranks_per_host{};     ///< what that run had, if it is known
   std::filesystem::path first_result{};  ///< of the first launch, if this is a later one
   JsonMember workload_sources{};         ///< the result's `setup.workloads`; null leaves it out
-  JsonMember digests{};             ///< `scripts` and `plan_files` of its `setup`, if it has any
+  JsonMember digests{};             ///< `scripts`, `plan_files` and `link_costs` of its `setup`
   bool is_one_of_launches = false;  ///< Standard output then gets only the pooled table.
   bool verbose = false;             ///< The table has its long form.
+  std::string baseline{};           ///< a further strategy to print the changes against, or ""
 };
 
 /// Returns ExitCode::kOk if every case is ok or skipped, and ExitCode::kRunFailed otherwise.

@@ -16,7 +16,7 @@ std::string placement_summary(const std::vector<CaseRecord>& cases) {
   for (const CaseRecord& record : cases) {
     if (record.set.hosts.empty() || !seen.insert(record.set.hosts).second) continue;
     text += fmt::format("{:8}{} on {}\n", text.empty() ? "Hosts:" : "",
-                        counted(record.job.ranks, "rank"), hosts_text(record.set.hosts));
+                        counted(record.job.running_ranks, "rank"), hosts_text(record.set.hosts));
   }
   return text;
 }

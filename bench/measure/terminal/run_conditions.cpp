@@ -2,7 +2,9 @@
 #include "bench/measure/terminal/run_conditions.hpp"
 
 #include "bench/core/add_if_new.hpp"
+#include "bench/core/run_modes.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/cluster.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/plan/min_latency.hpp"
@@ -10,6 +12,7 @@
 #include "bench/result/job_link.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/verdict/scaling_tables.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -37,6 +40,8 @@ std::string link_phrase(const std::vector<CaseRecord>& cases) {
         cases, [&](const CaseRecord& record) { return record.outcome.flags.has_any(flags); });
   };
   if (all_have({Flag::kOneRank})) return "none, since one rank sends nothing";
+  if (std::ranges::any_of(cases, is_on_named_network))
+    return "modeled, by holding each collective to its time on the named network";
   const auto slowed = std::ranges::count_if(cases, has_other_rate);
   const bool sped_up = std::ranges::any_of(cases, [](const CaseRecord& record) {
     return is_slowed(record) && record.job.ratio_fit->slowed->factor < 1;
@@ -80,6 +85,31 @@ std::string simulated_layers_phrase(const nlohmann::json& config) {
   return fmt::format("simulated (the layers only wait for the {}'s times)", gpu);
 }
 
+std::string stand_in_sentence(const Result& result) {
+  const auto ranks_of = [](const CaseRecord& record) { return record.job.ranks; };
+  const auto [fewest, most] = std::ranges::minmax_element(result.cases, {}, ranks_of);
+  const JobRecord& job = most->job;
+  if (job.running_ranks >= job.ranks) return "";
+  const bool on_gpus = is_gpu(device_of(result));
+  const std::string subject =
+      job.running_ranks == 1
+          ? fmt::format("One {} stands", on_gpus ? "GPU" : "process")
+          : fmt::format("{} {} stand", job.running_ranks, on_gpus ? "GPUs" : "processes");
+  return fmt::format(" {} for {}{} ranks.", subject, fewest->job.ranks < job.ranks ? "up to " : "",
+                     job.ranks);
+}
+
+// MergeComp's paper times the candidates of its search.
+std::string predicted_search_sentence(const Result& result) {
+  const bool is_predicted = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
+    return record.choice.strategy == "mergecomp" && record.planned.probes.empty() &&
+           is_timed(record) && !is_swept(record);
+  });
+  const bool was_asked = fact_text(*result.config, "/search") == name_of(SearchMode::kModel);
+  return is_predicted && was_asked ? " MergeComp predicted its candidate plans, and timed none."
+                                   : "";
+}
+
 std::string compute_and_link(const Result& result) {
   if (std::ranges::none_of(result.cases, is_timed)) return "";
   const bool simulated = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
@@ -90,9 +120,9 @@ std::string compute_and_link(const Result& result) {
   const auto on_gpus = std::ranges::find_if(
       result.cases, [](const CaseRecord& record) { return record.set.compute.has_value(); });
   if (on_gpus != result.cases.end()) compute += " in " + on_gpus->set.compute.value().precision;
-  return fmt::format("Compute: {}.{} Link: {}.", compute,
-                     simulated ? " Compressors: simulated." : "",
-                     with_latency(link_phrase(result.cases), result.cases));
+  return fmt::format(
+      "Compute: {}.{} Link: {}.{}", compute, simulated ? " Compressors: simulated." : "",
+      with_latency(link_phrase(result.cases), result.cases), stand_in_sentence(result));
 }
 
 std::string range_of_factors(const std::vector<double>& values) {
@@ -114,8 +144,10 @@ std::string ranks_and_hosts(std::span<const CaseRecord> cases) {
     std::string hosts = hosts_text(record.set.hosts);
     add_if_new(placements, std::move(hosts));
   }
+  const int running = most->job.running_ranks;
   return (fewest->job.ranks < most->job.ranks ? fmt::format("{} to ", fewest->job.ranks) : "") +
          counted(most->job.ranks, "rank") +
+         (running < most->job.ranks ? fmt::format(", of which {} ran", running) : "") +
          (placements.empty() ? "" : " on " + join(placements, ", and later on "));
 }
 
@@ -194,7 +226,8 @@ std::string job_line(const Result& result, const StrategyVerdict& verdict) {
         jobs, [&](const auto& job) { return cases[job.second].job.*member == first.job.*member; });
   };
   std::string line = "Job: " + workload_label(first) + ", ";
-  if (jobs.size() > 1) {
+  const bool scales = has_scaling_tables(cases, verdict);
+  if (jobs.size() > 1 && !(scales && all_have(&JobRecord::model) && all_have(&JobRecord::batch))) {
     line = fmt::format("Jobs: {}", jobs.size());
     if (all_have(&JobRecord::batch)) line += fmt::format(" at batch {}", first.job.batch);
     if (first.job.grad_dtype != DType::kFloat32 && all_have(&JobRecord::grad_dtype))
@@ -202,9 +235,17 @@ std::string job_line(const Result& result, const StrategyVerdict& verdict) {
     line += ", with ";
   }
   const std::string densities = densities_text(cases, verdict.rows);
-  return line + ranks_and_hosts(cases) + "." + ratio_sentence(cases, verdict) +
-         adaptation_sentence(verdict, jobs) + rates_sentence(result) +
-         (densities.empty() ? "" : " " + densities) +
+  const bool has_one_network = jobs.size() == 1 && is_on_named_network(first);
+  const std::string network =
+      has_one_network
+          ? ", modeled on " + network_title(first.job.cluster, first.job.gbps, first.job.latency_us)
+          : "";
+  std::string of_ranks =
+      scales ? one_rank_sentence(cases, verdict) : ratio_sentence(cases, verdict);
+  if (scales && !of_ranks.empty()) of_ranks.insert(0, " ");
+  return line + ranks_and_hosts(cases) + network + "." + of_ranks +
+         predicted_search_sentence(result) + adaptation_sentence(verdict, jobs) +
+         rates_sentence(result) + (densities.empty() ? "" : " " + densities) +
          (verdict.launches > 1 ? fmt::format(" These are {} launches together.", verdict.launches)
                                : "");
 }

@@ -26,9 +26,7 @@ void reject_unsupported(const RunConfig& config, const char* key, const std::str
 }
 
 // The ranks of a host take its GPUs in order, so later GPUs do not matter.
-int gpus_used(const RunConfig& config) {
-  return *std::max_element(config.ranks.begin(), config.ranks.end());
-}
+int gpus_used(const RunConfig& config) { return config.most_running_ranks(); }
 
 bool is_tf32_forbidden() {
   const char* const allowed = std::getenv("NVIDIA_TF32_OVERRIDE");

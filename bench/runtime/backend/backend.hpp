@@ -5,6 +5,7 @@
 #pragma once
 
 #include "bench/config/resolve_config.hpp"
+#include "bench/core/link_waits.hpp"
 #include "bench/device/activity.hpp"
 #include "bench/device/device.hpp"
 #include "bench/distributed/control/control_plane.hpp"
@@ -40,7 +41,7 @@ struct Connection {
 
   /// Returns the communicator to run collectives on, or null on ranks that take no part.
   [[nodiscard]] Communicator* communicator() const {
-    return link != nullptr ? static_cast<Communicator*>(link.get()) : network.get();
+    return link != nullptr ? &link->communicator() : network.get();
   }
 };
 
@@ -62,12 +63,11 @@ class Backend {
   /// Returns whether the device is one of the emulated GPUs that the tests use.
   [[nodiscard]] virtual bool is_emulated() const { return false; }
 
-  /// Connects the first `ranks` ranks. All ranks of the control plane must call it. An emulated
-  /// link models `link_ranks` ranks, which exceeds `ranks` when a single GPU emulates several.
+  /// Connects the first `ranks` ranks. All ranks of the control plane must call it. With `held`,
+  /// the connection gets a link that emulates that network.
   [[nodiscard]] virtual Connection connect(ControlPlane& control, int ranks,
                                            const NetworkOptions& network,
-                                           const std::optional<LinkModel>& link,
-                                           int link_ranks) = 0;
+                                           const std::optional<HeldNetwork>& held) = 0;
   /// Returns a communicator whose stream waits after each collective of `inner`.
   [[nodiscard]] virtual std::unique_ptr<Communicator> slow_down(Communicator& inner,
                                                                 const LinkWaits& waits) = 0;

@@ -144,16 +144,14 @@ class GpuBackend final : public Backend {
   }
 
   [[nodiscard]] Connection connect(ControlPlane& control, int ranks, const NetworkOptions& network,
-                                   const std::optional<LinkModel>& link, int link_ranks) override {
+                                   const std::optional<HeldNetwork>& held) override {
     Connection connection;
     if (is_emulated()) connection.flags.add(Flag::kEmulatedGpu);
     if (!device_->computes()) connection.flags.add(Flag::kVirtualClock);
-    if (link) {
-      MERGEWISE_CHECK(ranks == 1, "an emulated link was to join several GPUs");
-      if (control.rank() == 0) {
-        connection.link = make_single_gpu_link(*device_, link_ranks, *link, link_blocks());
-      }
-      connection.gbps = link->gbps;
+    if (held) connection.gbps = held->gbps;
+    if (held && ranks == 1) {
+      if (control.rank() == 0)
+        connection.link = make_single_gpu_link(*device_, *held, link_blocks());
       return connection;
     }
     name_interface(control, network);
@@ -168,6 +166,8 @@ class GpuBackend final : public Backend {
     if (connection.network != nullptr && connection.network->shares_gpu()) {
       connection.flags.add(Flag::kSharedGpu);
     }
+    if (held && connection.network)
+      connection.link = make_emulated_link(*connection.network, gpu_hold(*device_), *held);
     return connection;
   }
   [[nodiscard]] std::unique_ptr<Communicator> slow_down(Communicator& inner,

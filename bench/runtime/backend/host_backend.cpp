@@ -21,8 +21,7 @@ class HostBackend final : public Backend {
   [[nodiscard]] Device& device() override { return *device_; }
 
   [[nodiscard]] Connection connect(ControlPlane& control, int ranks, const NetworkOptions& network,
-                                   const std::optional<LinkModel>& link,
-                                   int /*link_ranks*/) override {
+                                   const std::optional<HeldNetwork>& held) override {
     const Connectivity connectivity = check_connectivity(
         control, network, network.all_pairs ? all_pairs(ranks) : ring_pairs(ranks));
     std::vector<std::string> failures;
@@ -34,10 +33,9 @@ class HostBackend final : public Backend {
     connection.network =
         make_gloo_communicator(control, ranks, network, join(connectivity.interfaces, " and "));
     connection.gbps = slowest_link_gbps(control, ranks, connectivity.interfaces);
-    if (link) {
-      connection.link = make_emulated_link(connection.network.get(), control, *link);
-      connection.gbps = link->gbps;
-    }
+    if (held && connection.network)
+      connection.link = make_emulated_link(*connection.network, host_hold(), *held);
+    if (held) connection.gbps = held->gbps;
     return connection;
   }
   [[nodiscard]] std::unique_ptr<Communicator> slow_down(Communicator& inner,

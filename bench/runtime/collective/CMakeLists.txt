@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(collective
-  SOURCES emulated_link.cpp slowed_link.cpp half_sum.cpp arrival_table.cpp gloo/gloo_communicator.cpp gloo/gloo_ring.cpp
+  SOURCES emulated_link.cpp slowed_link.cpp half_sum.cpp waiting_communicator.cpp gloo/gloo_communicator.cpp gloo/gloo_ring.cpp
           gloo/tcp_context.cpp nccl_conf.cpp
   DEPENDS mergewise::control mergewise::device
   PRIVATE fmt::fmt Threads::Threads mergewise_gloo)

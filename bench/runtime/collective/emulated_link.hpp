@@ -1,39 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-// Emulates a network that is slower than the real one. Each collective really runs, and its stream
-// then waits until the modeled time has passed.
+// Emulates a network that is slower than the real one, among any number of ranks. Each collective
+// really runs among the running ones, and ends no sooner than it would on that network.
 #pragma once
 
-#include "bench/core/link_waits.hpp"
-#include "bench/distributed/control/control_plane.hpp"
-#include "bench/runtime/collective/communicator.hpp"
+#include "bench/runtime/collective/waiting_communicator.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 
 namespace mergewise {
 
-/// The latency a (in microseconds) and the bandwidth (in 1e9 bit/s) of the emulated link. The
-/// methods return a collective's time among P ranks, which is 0 without bytes or with one rank.
-struct LinkModel {
-  double a_us = 0;
-  double gbps = 0;
-  [[nodiscard]] LinkModel slowed(const LinkWaits& waits) const {
-    return {a_us + waits.latency_ns / 1e3, gbps / (1 + waits.ns_per_byte * gbps / 8)};
-  }
-  /// Returns a + 2 (P-1)/P 8 M / gbps for M bytes.
-  [[nodiscard]] Nanoseconds all_reduce(Bytes bytes, int ranks) const;
-  /// Returns a + (P-1)/P 8 M / gbps for M bytes in all shards together.
-  [[nodiscard]] Nanoseconds reduce_scatter(Bytes bytes, int ranks) const;
-  /// Returns a + (P-1)/P 8 M / gbps for M bytes to all ranks together, the sender included.
-  [[nodiscard]] Nanoseconds all_to_all(Bytes bytes, int ranks) const;
-  /// Returns a + (P-1) 8 m / gbps for m bytes from each rank. If the sizes differ, pass the
-  /// largest, because each step of a ring waits for its largest block. That is an upper bound,
-  /// since a step may not include that block. Sending the sizes costs nothing.
-  [[nodiscard]] Nanoseconds all_gather(Bytes bytes, int ranks) const;
+/// The times of collectives on the network that is emulated.
+struct HeldNetwork {
+  using Time = std::function<Nanoseconds(Bytes)>;
+  std::string name;  ///< for descriptions: "an emulated link of 50 us and 10 Gbit/s"
+  int ranks = 1;     ///< With one, nothing is held.
+  double gbps = 0;   ///< its rate, by which a single GPU chooses its thread blocks
+  /// The time of an all-gather is a function of one rank's bytes, and the others are functions of
+  /// the whole buffer. An empty one holds nothing.
+  Time all_reduce{};
+  Time reduce_scatter{};
+  Time all_gather{};
+  Time all_to_all{};
+
+  [[nodiscard]] Stamp time_of(const SentCollective& sent) const;
 };
 
-/// What the emulation did so far.
+/// What the emulation did so far on this rank.
 struct LinkCounts {
   std::int64_t collectives = 0;
   std::int64_t overran = 0;  ///< really took longer than the model: these were not held
@@ -43,20 +39,37 @@ struct LinkCounts {
   std::optional<Stamp> backlog_ns{};
 };
 
-/// A communicator whose collectives end at the later of two times: when the real one is done, and
-/// the last rank's arrival plus the modeled time.
-class EmulatedLink : public Communicator {
+/// Controls a communicator that emulates a network. Call its methods while the streams are idle.
+class EmulatedLink {
  public:
+  virtual ~EmulatedLink() = default;
+  /// The link owns it.
+  [[nodiscard]] virtual Communicator& communicator() = 0;
   [[nodiscard]] virtual LinkCounts counts() const = 0;
-  /// Adds these waits to the link's own times, in place of earlier ones. The streams must be idle.
-  virtual void slow_down(const LinkWaits& waits) = 0;
+  /// Replaces the network that it was made with.
+  virtual void hold_to(HeldNetwork network) = 0;
 };
-/// Wraps `inner`. All ranks of the control plane must call it. Those that are not in the
-/// communicator pass null and get null. Throws UnsupportedError unless all ranks run on this host,
-/// because they share their arrival times through memory. No collective of `inner` may end before
-/// all ranks have entered it, not even an all-to-all.
-[[nodiscard]] std::unique_ptr<EmulatedLink> make_emulated_link(Communicator* inner,
-                                                               ControlPlane& control,
-                                                               const LinkModel& link);
+
+/// Holds one device's stream. Every rank counts from its own arrival, so the ranks may be on
+/// several hosts. An early rank then leaves early, but the last one does not.
+class StreamHold {
+ public:
+  virtual ~StreamHold() = default;
+  /// Takes a stamp when the stream gets here.
+  virtual void begin(Stream& stream) = 0;
+  /// Stops the stream until the latest stamp plus the time of `sent`. `network` must stay unchanged
+  /// until the stream has passed.
+  virtual void end(Stream& stream, const HeldNetwork& network, const SentCollective& sent) = 0;
+  [[nodiscard]] virtual LinkCounts counts() const = 0;
+};
+
+/// Returns the hold for a CPU's stream. A collective that is queued behind an oversleep makes up
+/// for it, by up to 200 us.
+[[nodiscard]] std::unique_ptr<StreamHold> host_hold();
+
+/// Wraps `inner`, which must outlive the result.
+[[nodiscard]] std::unique_ptr<EmulatedLink> make_emulated_link(Communicator& inner,
+                                                               std::unique_ptr<StreamHold> hold,
+                                                               HeldNetwork network);
 
 }  // namespace mergewise

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "bench/core/link_waits.hpp"
-#include "bench/runtime/collective/communicator.hpp"
+#include "bench/runtime/collective/waiting_communicator.hpp"
 
 #include <cmath>
 #include <functional>
@@ -15,13 +15,11 @@ namespace mergewise {
 /// The wait after one collective.
 struct CollectiveWait {
   LinkWaits waits;
-  double sent_bytes = 0;  ///< by a rank of a ring; for messages of variable size, at most
-  /// The sizes of such messages, which are known once the stream has reached the wait. A GPU sends
-  /// their full capacity, and ignores them.
-  std::span<const std::uint64_t> sizes{};
+  int ranks = 2;
+  SentCollective sent;
 
-  [[nodiscard]] Stamp time_for(double bytes) const {
-    return std::llround(waits.latency_ns + waits.ns_per_byte * bytes);
+  [[nodiscard]] Stamp time() const {
+    return std::llround(waits.latency_ns + waits.ns_per_byte * sent.ring_bytes(ranks));
   }
 };
 using EnqueueWait = std::function<void(Stream&, const CollectiveWait&)>;

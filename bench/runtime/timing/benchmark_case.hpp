@@ -45,8 +45,9 @@ struct BenchmarkSettings {
   /// The case that the others are compared with. It goes first if the budget is short.
   std::optional<std::size_t> baseline;
   std::uint64_t seed = 1;
-  std::function<bool()> stop_requested;     ///< a signal arrived on this rank
-  std::function<LinkCounts()> link_counts;  ///< of this rank's emulated link; empty without one
+  std::function<bool()> stop_requested;  ///< a signal arrived on this rank
+  bool has_link = false;                 ///< on any rank
+  const EmulatedLink* link = nullptr;    ///< this rank's, unless a case has its own
   bool graphs = false;           ///< iterations are launched as graphs, where the device has them
   WatchActivity watch_activity;  ///< empty if device activity is not recorded
   /// The speed of real compute varies. Compute alone then runs in the rounds too, and no case stops
@@ -72,11 +73,12 @@ struct BenchmarkCaseResult {
   std::vector<Nanoseconds> warmup_ns;  ///< per iteration the maximum over ranks
   std::vector<Nanoseconds> samples_ns;
   std::vector<std::size_t> rounds;  ///< the number of samples in each
-  /// For each round, a bound on what rank 0's emulated link added to a step by ending late.
+  /// For each round, a bound on what an emulated link added to a step by ending late. That is the
+  /// least of any rank, because the others' collectives also wait for the last rank.
   std::vector<Nanoseconds> overruns_ns;
   bool settled = false;  ///< It needs no warm-up, or two successive blocks of it agreed.
   std::string stopped;   ///< "target", "max", "budget", "signal"
-  LinkCounts link;       ///< of rank 0, over the measured blocks
+  LinkCounts link;       ///< of those ranks, over the measured blocks
   /// With a compressor, the totals since verification, summed over the ranks.
   std::optional<MessageTotals> messages;
   std::optional<Nanoseconds> enqueue_ns;  ///< of a step, on the slowest host thread

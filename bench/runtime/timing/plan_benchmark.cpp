@@ -204,6 +204,8 @@ class PlanBenchmark {
     turn_to_compute_alone();
     const auto block = run_compute_alone(iterations);
     samples.insert(samples.end(), block.begin(), block.end());
+    if (settings_.rounds_per_compute_alone == 1)
+      result_.compute_alone_rounds_ns.push_back(median(block));
   }
 
   void warm_up(std::size_t i) {

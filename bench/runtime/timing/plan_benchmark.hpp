@@ -19,8 +19,10 @@ struct BenchmarkResult {
   std::vector<BenchmarkCaseResult> cases;
   std::vector<Nanoseconds> compute_alone_ns;  ///< of the slowest rank
   std::vector<double> compute_balances{};     ///< Lockstep::balance() of each of its blocks
-  std::vector<std::size_t> order;             ///< the case of each measured block, in running order
-  bool interrupted = false;                   ///< by a signal
+  /// The median of compute alone in each round, if it ran in all of them.
+  std::vector<Nanoseconds> compute_alone_rounds_ns{};
+  std::vector<std::size_t> order;  ///< the case of each measured block, in running order
+  bool interrupted = false;        ///< by a signal
   bool out_of_budget = false;
 };
 

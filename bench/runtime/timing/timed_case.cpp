@@ -113,17 +113,35 @@ void TimedCase::warm_up(const WarmupHooks& hooks) {
 }
 
 LinkCounts TimedCase::link_counts() const {
-  if (asked_.link != nullptr) return asked_.link->counts();
-  return settings_.link_counts ? settings_.link_counts() : LinkCounts{};
+  const EmulatedLink* const link = asked_.link != nullptr ? asked_.link : settings_.link;
+  return link != nullptr ? link->counts() : LinkCounts{};
 }
 
-// What the link has caught up by its last collective was hidden, unless layers waited for it.
-Nanoseconds TimedCase::overrun_between(const LinkCounts& before, const LinkCounts& after,
-                                       std::size_t steps) const {
-  const Nanoseconds each =
-      static_cast<double>(after.overrun_ns - before.overrun_ns) / static_cast<double>(steps);
-  if (!after.backlog_ns || plan_.reaches_forward()) return each;
-  return std::min(each, static_cast<double>(*after.backlog_ns));
+void TimedCase::add_overrun(const LinkCounts& before, std::size_t steps) {
+  struct Overrun {
+    Nanoseconds step_ns = 0;
+    std::int64_t collectives = 0;
+    std::int64_t overran = 0;
+  };
+  const LinkCounts after = link_counts();
+  Overrun own{.step_ns = static_cast<double>(after.overrun_ns - before.overrun_ns) /
+                         static_cast<double>(steps),
+              .collectives = after.collectives - before.collectives,
+              .overran = after.overran - before.overran};
+  // What the link has caught up by its last collective was hidden, unless layers waited for it.
+  if (after.backlog_ns && !plan_.reaches_forward())
+    own.step_ns = std::min(own.step_ns, static_cast<double>(*after.backlog_ns));
+  const auto least_of = [](const std::vector<std::string>& all) {
+    std::vector<Overrun> of_ranks;
+    for (const std::string& bytes : all)
+      std::ranges::copy(from_bytes<Overrun>(bytes), std::back_inserter(of_ranks));
+    return to_bytes(std::vector{std::ranges::min(of_ranks, {}, &Overrun::step_ns)});
+  };
+  const std::string mine = replayer_ != nullptr ? to_bytes(std::vector{own}) : "";
+  const Overrun least = from_bytes<Overrun>(ranks_.combine(mine, least_of)).at(0);
+  result_.link.collectives += least.collectives;
+  result_.link.overran += least.overran;
+  result_.overruns_ns.push_back(least.step_ns);
 }
 
 void TimedCase::time_block(int max_steps, std::size_t index) {
@@ -135,12 +153,10 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
   const int count = std::min(block(), max_steps);
   const bool records = records_timed_steps_ && recorded_steps_ < kRecordedSamples;
   const auto steps = records ? record_block(count) : ranks_.run_block(plan_, count);
-  const LinkCounts after = link_counts();
-  result_.link.collectives += after.collectives - before.collectives;
-  result_.link.overran += after.overran - before.overran;
+  if (settings_.has_link) add_overrun(before, steps.size());
   result_.samples_ns.insert(result_.samples_ns.end(), steps.begin(), steps.end());
   result_.rounds.push_back(steps.size());
-  result_.overruns_ns.push_back(overrun_between(before, after, steps.size()));
+
   result_.estimate_ns = median(result_.samples_ns);
 }
 

@@ -71,8 +71,7 @@ class TimedCase {
   void begin_pass(const char* phase, const char* range, std::function<void()> while_running = {});
   [[nodiscard]] LinkCounts link_counts() const;
   [[nodiscard]] std::vector<Nanoseconds> record_block(int steps);
-  [[nodiscard]] Nanoseconds overrun_between(const LinkCounts& before, const LinkCounts& after,
-                                            std::size_t steps) const;
+  void add_overrun(const LinkCounts& before, std::size_t steps);
 
   Lockstep& ranks_;
   Replayer* const replayer_;

@@ -90,9 +90,8 @@ void describe_training(Question& question, const Result& result, const AdviceReq
   for (const std::size_t i : question.cases) {
     const CaseRecord& record = result.cases[i];
     if (record.choice.strategy == kDdpBaseline) ddp.push_back(record.choice.options);
-    question.sends = question.sends || record.job.ranks > 1 || record.timed.link.has_value();
-    training.ranks = std::max(
-        {training.ranks, record.job.ranks, record.timed.link ? record.timed.link->ranks : 1});
+    question.sends = question.sends || record.job.ranks > 1;
+    training.ranks = std::max(training.ranks, record.job.ranks);
     if (record.set.compute && record.set.compute->precision == "fp16")
       training.has_loss_scale = true;
   }
@@ -286,7 +285,7 @@ std::optional<SettingAdvice> advise_on_run(Question question, const Result& resu
   describe_model(question, record, result.profiles.at(record.set.profile));
   // Simulated layers process no samples, so such a case has no throughput.
   if (!has_real_compute(result)) question.samples_per_step = 0;
-  if (record.timed.link)
+  if (record.timed.link && !is_on_named_network(record))
     question.title += fmt::format(", emulated link of {:.6g} Gbit/s", record.timed.link->gbps);
   const std::vector<std::size_t> missing = missing_cases(question, result.cases);
   SettingAdvice advice =

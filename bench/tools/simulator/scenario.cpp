@@ -189,6 +189,7 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
   record.predicted.within_optimal = planner->within_optimal(record.choice.options);
   record.set.compressor = label_of(*scenario.compressor);
   record.job.ranks = scenario.ranks;
+  record.job.accumulation = workload.profile.accumulation;
   record.job.accelerator = workload.accelerator;
   if (scenario.network != nullptr) {
     record.job.cluster = scenario.network->cluster.name;
@@ -197,9 +198,13 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
       record.job.latency_us = scenario.network->cluster.network.alpha_ns / 1e3;
     record.job.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
   } else if (workload.link) {
-    record.job.cluster = kLinkOfARun;
-    record.job.gbps = workload.link->gbps;
-    record.job.latency_us = workload.link->a_us;
+    const JobNetwork& link = *workload.link;
+    record.job.cluster = link.cluster;
+    record.job.gbps = link.gbps;
+    record.job.latency_us = link.latency_us;
+    const bool is_named = !link.cluster.empty() && link.cluster != kLinkOfARun;
+    record.job.one_node = is_named && scenario.ranks <= link.gpus_per_node;
+    if (is_named) record.outcome.flags.add(Flag::kLinkEmulated);
   }
   if (const KernelDevice* device = modeled_on(scenario)) {
     record.set.compression_modelled_on = device->name;

@@ -50,6 +50,8 @@ std::string scenario_key(const Scenario& scenario) {
   if (scenario.network != nullptr) {
     key += fmt::format("/{}{}", scenario.network->cluster.name, bandwidth_text(*scenario.network));
   }
+  if (const auto& link = scenario.workload->link; link && link->cluster != kLinkOfARun)
+    key += "/" + link->title();
   return fmt::format("{}/{} ranks/{}", key, scenario.ranks, label_of(*scenario.compressor));
 }
 

@@ -9,6 +9,7 @@
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/kernel_costs.hpp"
 #include "bench/cost/profile.hpp"
+#include "bench/loaders/job_network.hpp"
 #include "bench/loaders/strategy_command.hpp"
 #include "bench/result/result.hpp"
 #include "bench/settings/framework.hpp"
@@ -60,9 +61,9 @@ struct SimulatedWorkload {
   std::optional<RatioFit> ratio{};
   bool is_measured = false;    ///< The user's times are those of this workload.
   std::set<JobInput> given{};  ///< The user gave these for its jobs, as flags or as keys.
-  /// The config's emulated link, if the profile has its costs. The job is then a replay, which
-  /// has no optimizer and needs little memory.
-  std::optional<RunConfig::Link> link{};
+  /// The config's emulated link or named network, if the profile has its costs. The job is then a
+  /// replay, which has no optimizer and needs little memory. Its `costs` are left empty.
+  std::optional<JobNetwork> link{};
 
   /// Returns whether it is known as a language model.
   [[nodiscard]] bool is_language_model() const { return model && model->is_language_model(); }
@@ -192,5 +193,12 @@ using ScenarioObserver = std::function<void(const PlannedScenario&)>;
 /// Several threads call it at once.
 [[nodiscard]] Result simulate(const Simulation& simulation, const ScenarioList& list, int threads,
                               const ScenarioObserver& observe);
+
+/// Returns each of the config's clusters at each of its latencies and bandwidths. Throws
+/// InputError.
+[[nodiscard]] std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config);
+/// Returns the network with its costs for these ranks. Throws InputError if it cannot have them.
+[[nodiscard]] JobNetwork network_of_jobs(const SimulatedNetwork& network,
+                                         const std::vector<int>& ranks);
 
 }  // namespace mergewise

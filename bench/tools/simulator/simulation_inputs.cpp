@@ -76,7 +76,7 @@ KernelDevice kernels_on(const std::string& id, const SimulateConfig& config) {
 SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateConfig& config) {
   SimulatedWorkload simulated =
       workload.file.empty()
-          ? from_profile(workload.profile, config.uses_own_costs() && !config.link)
+          ? from_profile(workload.profile, config.uses_own_costs() && !config.predicts_replay())
           : from_workload(load_workload(workload, "").workload, "");
   if (config.accelerator_names.size() == 1) {
     const std::string& gpu = config.accelerators.front();
@@ -267,6 +267,55 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
   }
 }
 
+std::vector<JobNetwork> networks_of_replay(const SimulateConfig& config) {
+  std::vector<JobNetwork> networks;
+  if (const auto& link = config.link) {
+    networks.push_back({.cluster = kLinkOfARun, .gbps = link->gbps, .latency_us = link->a_us});
+    for (const int ranks : config.ranks) networks[0].costs[ranks] = nominal_costs(*link, ranks);
+    return networks;
+  }
+  SimulateConfig described = config;
+  use_networks(described, config.networks.value());
+  for (const SimulatedNetwork& network : load_networks(described))
+    networks.push_back(network_of_jobs(network, config.ranks));
+  return networks;
+}
+
+// As in a run, a profile's own costs take the place of a link's, and one rank has no named network.
+std::vector<SimulatedWorkload> as_replays(const std::vector<SimulatedWorkload>& workloads,
+                                          const SimulateConfig& config) {
+  const std::vector<JobNetwork> networks = networks_of_replay(config);
+  std::vector<SimulatedWorkload> jobs;
+  for (SimulatedWorkload workload : workloads) {
+    workload.other_arithmetic.reset();
+    const bool has_own_costs = workload.profile.all_reduce.has_value();
+    if (config.networks) {
+      check_suits_named_networks(config.source, workload.profile.name, workload.ratio.has_value(),
+                                 has_own_costs);
+    }
+    if (has_own_costs && workload.profile.ranks) {
+      jobs.push_back(workload);
+      continue;
+    }
+    for (const int ranks : config.ranks) {
+      const bool has_no_network = config.networks && ranks == 1;
+      for (const JobNetwork& network :
+           std::span(networks).first(has_no_network ? 1 : networks.size())) {
+        SimulatedWorkload& job = jobs.emplace_back(workload);
+        job.profile.ranks = ranks;
+        if (has_own_costs) continue;
+        job.link = has_no_network ? JobNetwork() : network;
+        job.link->costs.clear();
+        job.profile = as_replayed(std::move(job.profile));
+        set_costs(job.profile, ranks, ranks > 1 ? network.costs.at(ranks) : costs_of(Cluster(), 1));
+      }
+    }
+  }
+  return jobs;
+}
+
+}  // namespace
+
 std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
   if (config.hardware && config.clusters.empty())
     return networks_of(bare_nodes(*config.hardware), config);
@@ -286,28 +335,16 @@ std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
   return networks;
 }
 
-// As in a run, a profile's own costs take the place of the link's.
-std::vector<SimulatedWorkload> on_link(const std::vector<SimulatedWorkload>& workloads,
-                                       const RunConfig::Link& link,
-                                       const std::vector<int>& counts) {
-  std::vector<SimulatedWorkload> jobs;
-  for (const SimulatedWorkload& workload : workloads) {
-    for (const int ranks : counts) {
-      SimulatedWorkload& job = jobs.emplace_back(workload);
-      job.other_arithmetic.reset();
-      if (job.profile.all_reduce && job.profile.ranks) break;
-      job.profile.ranks = ranks;
-      if (job.profile.all_reduce) continue;
-      job.link = link;
-      job.profile = as_replayed(std::move(job.profile));
-      set_costs(job.profile, ranks,
-                ranks > 1 ? nominal_costs(link, ranks) : costs_of(Cluster(), 1));
-    }
+JobNetwork network_of_jobs(const SimulatedNetwork& network, const std::vector<int>& ranks) {
+  const Cluster& cluster = network.cluster;
+  JobNetwork own{
+      .cluster = cluster.name, .gbps = network.gbps, .gpus_per_node = cluster.gpus_per_node};
+  if (network.gbps > 0) own.latency_us = cluster.network.alpha_ns / 1e3;
+  for (const int count : ranks) {
+    if (count > 1) own.costs[count] = costs_of(cluster, count);
   }
-  return jobs;
+  return own;
 }
-
-}  // namespace
 
 Simulation load_simulation(const SimulateConfig& asked, std::optional<Framework> framework) {
   SimulateConfig config = asked;
@@ -345,9 +382,10 @@ Simulation load_simulation(const SimulateConfig& asked, std::optional<Framework>
   simulation.stated = stated_setting(config);
   check_compressors(config, simulation);
   // A run that gives its compressors their own strategies compares those, and asks for no others.
-  const bool compares_compressors = config.link && !config.strategies_by_compressor.empty();
+  const bool compares_compressors =
+      config.predicts_replay() && !config.strategies_by_compressor.empty();
   simulation.tries_compressors = config.own_compressors && !compares_compressors;
-  if (config.link) simulation.workloads = on_link(simulation.workloads, *config.link, config.ranks);
+  if (config.predicts_replay()) simulation.workloads = as_replays(simulation.workloads, config);
   if (!simulation.networks.empty()) simulation.ranks = config.ranks;
   simulation.ratio_rule = config.ratio_rule;
   simulation.compressors = config.compressors;

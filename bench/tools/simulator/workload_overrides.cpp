@@ -51,7 +51,7 @@ void apply_deepspeeds_dtype(const SimulateConfig& config, SimulatedWorkload& wor
                             Simulation& simulation) {
   const auto entries = std::ranges::count(config.strategies, Deepspeed().id(), &ChoiceConfig::id);
   const DType computed = workload.profile.param_dtype.value_or(DType::kFloat32);
-  if (entries == 0 || config.grad_dtype || config.link || !workload.model ||
+  if (entries == 0 || config.grad_dtype || config.predicts_replay() || !workload.model ||
       size_of(computed) >= size_of(workload.profile.grad_dtype))
     return;
   const bool compresses = std::ranges::any_of(

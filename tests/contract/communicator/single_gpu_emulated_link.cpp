@@ -2,6 +2,7 @@
 #include "bench/runtime/collective/cuda_link/single_gpu_emulated_link.hpp"
 
 #include "tests/contract/communicator/communicator_contract.hpp"
+#include "tests/contract/communicator/owned_link.hpp"
 
 namespace mergewise {
 namespace {
@@ -12,7 +13,8 @@ CommunicatorBackend single_gpu_link() {
           [](ControlPlane& control, int ranks, Device& device,
              Nanoseconds /*timeout_ns*/) -> std::unique_ptr<Communicator> {
             if (control.rank() >= ranks) return nullptr;
-            return make_single_gpu_link(as_cuda(device), 4, {1, 1e6}, 1);
+            return std::make_unique<OwnedLink>(
+                make_single_gpu_link(as_cuda(device), {.name = "a ring", .ranks = 4}, 1));
           },
           false};
 }

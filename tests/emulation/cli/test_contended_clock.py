@@ -227,3 +227,18 @@ def test_every_job_of_papers_real_reaches_its_ratio(run, gpus, model):
     assert {int(batch) for row in batches for batch in row} == {case["workload"]["batch"] for case in result["cases"]}
     assert len(result["cases"]) == 4 * 9
     assert all(case["workload"]["comm_ratio"] == pytest.approx(1, abs=0.1) for case in result["cases"])
+
+
+def test_one_gpu_and_two_stand_for_the_same_ranks(version, machine):
+    efficiencies = []
+    for gpus in (1, 2):
+        variables = clock_variables(BUILD, machine.directory, gpus, "h100") | OTHER_NCCL
+        point = ("--model", "resnet50", "--ranks", "1,16", "--cluster", "ethernet_10g", "--strategy", "ddp,single")
+        words = ("run", "scaling", "--device", "cuda", *point, "--compressor", "none", "--samples", 3, "--out", ".")
+        machine.call(BUILD / "bin/mergewise", *words, **variables)
+        result = machine.result()
+        held = [pair for pair in zip(result["cases"], result["verdict"]["rows"], strict=True) if pair[0]["ranks"] > 1]
+        assert {(case["ranks"], case["running_ranks"], case["verified"]) for case, _ in held} == {(16, gpus, True)}
+        efficiencies.append({case["strategy"]: row["efficiency"]["value"] for case, row in held})
+    assert efficiencies[0] == pytest.approx(efficiencies[1], rel=0.05)
+    assert efficiencies[0]["single"] < efficiencies[0]["ddp"] < 0.9

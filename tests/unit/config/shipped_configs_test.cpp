@@ -31,6 +31,7 @@ ConfigVocabulary vocabulary() {
   for (const std::string& id : strategy_ids()) words.strategies[id] = make_strategy(id)->options();
   for (const std::string& id : compressor_ids()) words.compressors[id] = compressor_options(id);
   words.accelerators = accelerator_ids(kConfigs / "accelerators");
+  words.clusters = cluster_ids(kConfigs / "clusters");
   words.devices = {"cpu", "cuda"};
   words.collectives = {"gloo", "nccl"};
   return words;

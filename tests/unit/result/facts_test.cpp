@@ -44,7 +44,12 @@ bool only_simulations_read(const std::string& key) {
 TEST(Facts, EveryKeyOfARunsConfigIsAFactOrListedAsIrrelevant) {
   const json schema =
       json::parse(std::ifstream(test::source_path("docs/schema/config.schema.json")));
-  const json facts = facts_of({{"config", to_json(config_with_all_keys())}});
+  json config = to_json(config_with_all_keys());
+  // A link has one of two forms.
+  RunConfig named;
+  named.networks = {.clusters = {"a"}, .bandwidths_gbps = {1}, .latencies_us = {1}};
+  config["link"].update(to_json(named).at("link"));
+  const json facts = facts_of({{"config", config}});
   for (const auto& [key, described] : schema.at("properties").items()) {
     if (only_simulations_read(key) || std::ranges::count(kIrrelevantKeys, key) > 0) continue;
     if (key == "compute_on_gpus") continue;  // A run that uses it stores it as `compute`.

@@ -16,6 +16,7 @@ std::vector<CaseRecord> swept_records(int ranks) {
     CaseRecord& record = records.emplace_back();
     record.choice.strategy = "ddp";
     record.job.ranks = ranks;
+    record.job.running_ranks = ranks;
     record.outcome.status = CaseStatus::kOk;
     record.choice.sweep = setting;
     record.timed.summary.emplace().count = 20;

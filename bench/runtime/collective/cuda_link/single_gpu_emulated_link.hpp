@@ -11,15 +11,14 @@
 
 namespace mergewise {
 
-/// Returns a one-rank communicator whose collectives cost what they would among `ranks` GPUs. Each
+/// Returns a one-rank communicator whose collectives cost what they would on this network. Each
 /// runs a kernel of `blocks` thread blocks, as NCCL would. The kernel reads and writes as many
 /// bytes as a rank of a ring sends, and then waits until the modeled time has passed since its
 /// start. Without `blocks`, it has two on a link below 100 Gbit/s, and eight on a faster one.
 /// The results are those of one rank, so that they can be verified: a sum leaves the data
-/// unchanged, and a compressor receives one message. The device must outlive the link. Call
-/// counts() only while the streams are idle.
-[[nodiscard]] std::unique_ptr<EmulatedLink> make_single_gpu_link(CudaDevice& device, int ranks,
-                                                                 const LinkModel& link,
+/// unchanged, and a compressor receives one message. The device must outlive the link.
+[[nodiscard]] std::unique_ptr<EmulatedLink> make_single_gpu_link(CudaDevice& device,
+                                                                 HeldNetwork network,
                                                                  std::optional<int> blocks);
 
 }  // namespace mergewise

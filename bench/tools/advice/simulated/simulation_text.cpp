@@ -5,11 +5,13 @@
 #include "bench/result/case_labels.hpp"
 #include "bench/screen/cluster_screen.hpp"
 #include "bench/screen/measured_screen.hpp"
+#include "bench/screen/scaling_screen.hpp"
 #include "bench/tools/advice/advice_text.hpp"
 #include "bench/tools/simulator/simulation_notes.hpp"
 #include "bench/tools/simulator/terminal/simulation_ranking.hpp"
 #include "bench/tools/simulator/terminal/simulation_summary.hpp"
 #include "bench/verdict/headline_text.hpp"
+#include "bench/verdict/scaling_tables.hpp"
 #include "bench/verdict/step_matrix.hpp"
 #include "bench/verdict/summary_tables.hpp"
 
@@ -42,7 +44,12 @@ Screen ranking_screen(const Result& result, const ScreenPaths& paths) {
 
 }  // namespace
 
-std::string simulation_text(const Result& result, bool all, const ScreenPaths& paths) {
+std::string simulation_text(const Result& result, bool all, const ScreenPaths& own_paths) {
+  const bool scales = has_scaling_tables(result.cases, result.verdict);
+  ScreenPaths paths = own_paths;
+  if (const ScreenTable changes = versus_table(result.cases, result.verdict);
+      !changes.groups.empty() && (all || !scales))
+    paths.files.insert(0, "\n" + print_table(changes, output_columns()).text + "\n");
   constexpr std::size_t kMaxListedCases = 100;  // more cases are summarized
   const std::vector<CaseRecord>& cases = result.cases;
   // If one reason skips all cases, the error says everything.
@@ -53,7 +60,7 @@ std::string simulation_text(const Result& result, bool all, const ScreenPaths& p
   if (std::ranges::all_of(cases, skipped_alike)) return paths.files;
   const std::string advice = advice_text(*result.advice);
   const bool ranks_clusters = !result.verdict.clusters.empty();
-  if (!all && (ranks_clusters || has_step_matrix(cases, result.verdict)))
+  if (!all && (ranks_clusters || scales || has_step_matrix(cases, result.verdict)))
     return screen_text(ranking_screen(result, paths));
   if (!all && !advice.empty()) {
     return skipped_scenarios(result) + advice + paths.files;

@@ -55,7 +55,7 @@ TEST(CalibrationRecord, SaysNullForWhatThereIsNot) {
   for (const char* key : {"link", "link_gbps", "load", "layers", "copies", "profile"}) {
     EXPECT_EQ(document[key], nullptr) << key;
   }
-  record.link = LinkModel{50, 10};
+  record.link = RunConfig::Link{50, 10};
   record.layers = LayerRecord{"measured", "real work", 10, 20, 3};
   EXPECT_EQ(to_json(record)["link"], (json{{"a_us", 50.0}, {"gbps", 10.0}}));
   EXPECT_EQ(to_json(record)["layers"]["passes"], 3);

@@ -60,15 +60,15 @@ TEST(ListSets, AResumedRunKnowsAJobWhoseBatchItChose) {
   EXPECT_EQ(list_sets(settings, sets_of({record})).size(), 1U);
 }
 
-TEST(PlanCases, OnlyStrategiesThatSearchAskTheRanksAndFailWithThem) {
+TEST(PlanCases, OnlyStrategiesThatSearchAskTheRanks) {
   Planners planners;
   planners.search = [](const Strategy& strategy, const TimeModel&, PlannedStrategy& own) {
-    own.failure = "wrong sums";
+    own.cut_short = true;
     return plan_from_ends(strategy.id(), {1, 2});
   };
   const OneSet set(config_with({{"single", {}}, {"mergecomp", {}}}), job("a"), planners);
-  EXPECT_EQ(set.planned.strategies[0].failure, "");
-  EXPECT_EQ(set.planned.strategies[1].failure, "wrong sums");
+  EXPECT_FALSE(set.planned.strategies[0].cut_short);
+  EXPECT_TRUE(set.planned.strategies[1].cut_short);
   EXPECT_THAT(set.planned.strategies[1].planned.plan.ends(), ElementsAre(1, 2));
   EXPECT_GT(set.planned.strategies[1].planned.timeline.iteration_ns, 0);
 }

@@ -112,8 +112,8 @@ TEST(GpuBackend, AnAllGatherCostsWhatAsManyRanksWouldGive) {
   ASSERT_THAT(result.cases, SizeIs(1));
   constexpr Bytes kGiven = 512;  // by each of 8 ranks, of all gradients
   const Profile& profile = result.profiles.at(result.cases[0].set.profile);
-  const LinkModel link{1, 0.01};
-  EXPECT_GE(profile.all_gather->planning()(kGiven), 0.9 * link.all_gather(kGiven, 8));
+  constexpr Nanoseconds kOnTheLink = 1e3 + 7 * 8 * kGiven / 0.01;
+  EXPECT_GE(profile.all_gather->planning()(kGiven), 0.9 * kOnTheLink);
 }
 
 TEST(GpuBackend, RunsOnNcclAsTheConfigSays) {

@@ -1,47 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/runtime/collective/emulated_link.hpp"
 
-#include "bench/core/error.hpp"
 #include "bench/device/host/host_device.hpp"
-#include "bench/runtime/collective/arrival_table.hpp"
 #include "tests/unit/distributed/control/rank_threads.hpp"
+#include "tests/unit/runtime/collective/ring_network.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
-#include <filesystem>
 #include <string>
 
 namespace mergewise {
 namespace {
 
-using testing::HasSubstr;
-using testing::ThrowsMessage;
-
-TEST(LinkModel, IsLatencyPlusTwiceTheShareOfTheBits) {
-  const LinkModel link{8000, 2.5};
-  // 8 ms + 2 * 3/4 * 8 * 1e6 / 2.5 ns
-  EXPECT_DOUBLE_EQ(link.all_reduce(1'000'000, 4), 8e6 + 4.8e6);
-  EXPECT_DOUBLE_EQ(link.all_reduce(1'000'000, 2), 8e6 + 3.2e6);
-}
-
-TEST(LinkModel, ReduceScatterPassesHalfOfThatAndAllGatherWhatTheOthersContribute) {
-  const LinkModel link{8000, 2.5};
-  EXPECT_DOUBLE_EQ(link.reduce_scatter(1'000'000, 4), 8e6 + 2.4e6);
-  // 8 ms + 3 * 8 * 250e3 / 2.5 ns
-  EXPECT_DOUBLE_EQ(link.all_gather(250'000, 4), 8e6 + 2.4e6);
-}
-
-TEST(LinkModel, CostsNothingForNothingOrForOneRank) {
-  const LinkModel link{8000, 2.5};
-  EXPECT_EQ(link.reduce_scatter(0, 4), 0);
-  EXPECT_EQ(link.reduce_scatter(1'000'000, 1), 0);
-  EXPECT_EQ(link.all_gather(0, 4), 0);
-  EXPECT_EQ(link.all_gather(1'000'000, 1), 0);
-  EXPECT_EQ(link.all_reduce(0, 4), 0);
-  EXPECT_EQ(link.all_reduce(1'000'000, 1), 0);
+TEST(HeldNetwork, PricesEachCollectiveForItsOwnRanks) {
+  using Kind = SentCollective::Kind;
+  const HeldNetwork ring = ring_network(4, 10, 8);
+  EXPECT_EQ(ring.time_of({Kind::kAllReduce, 4000}), 10'000 + 6000);
+  EXPECT_EQ(ring.time_of({Kind::kReduceScatter, 4000}), 10'000 + 3000);
+  EXPECT_EQ(ring.time_of({Kind::kGatherShards, 4000}), 10'000 + 3000);
+  EXPECT_EQ(ring.time_of({Kind::kGatherMessages, 4000}), 10'000 + 12'000);
+  EXPECT_EQ(ring.time_of({Kind::kAllToAll, 4000}), 10'000 + 3000);
+  EXPECT_EQ(ring.time_of({Kind::kAllReduce, 0}), 0);
 }
 
 /// Ends once every rank has entered, as a collective must, and sums nothing.
@@ -72,10 +54,14 @@ class Rendezvousing : public Communicator {
     meet(stream);
   }
   static constexpr std::uint64_t kOfLast = 2'500'000;
+  Stamp delay_ns = 0;
 
  private:
   void meet(Stream& stream) {
-    as_host(stream).enqueue([this] { control_.barrier(); });
+    as_host(stream).enqueue([this] {
+      sleep_until(now() + delay_ns);
+      control_.barrier();
+    });
   }
 
   ControlPlane& control_;
@@ -83,8 +69,7 @@ class Rendezvousing : public Communicator {
 
 class EmulatedLinkOfRanks : public testing::TestWithParam<int> {};
 
-TEST_P(EmulatedLinkOfRanks, HoldsEachCollectiveFromTheLastArrivalOn) {
-  const LinkModel model{20'000, 1e6};
+TEST_P(EmulatedLinkOfRanks, HoldsTheLastRankForTheWholeTime) {
   const int ranks = GetParam();
   std::array<std::array<Stamp, 4>, 3> begun{};
   std::array<std::array<Stamp, 4>, 3> ended{};
@@ -92,23 +77,23 @@ TEST_P(EmulatedLinkOfRanks, HoldsEachCollectiveFromTheLastArrivalOn) {
     const auto device = make_host_device();
     const auto stream = device->create_stream(StreamRole::kCommunication);
     Rendezvousing inner(control);
-    const auto link = make_emulated_link(&inner, control, model);
+    const auto link =
+        make_emulated_link(inner, host_hold(), ring_network(control.size(), 20'000, 1e6));
     float value = 0;
     const auto rank = static_cast<std::size_t>(control.rank());
     for (std::size_t round = 0; round < 3; ++round) {
       begun[round][rank] = now();
-      link->all_reduce(&value, 1, *stream);
+      link->communicator().all_reduce(&value, 1, *stream);
       stream->synchronize();
       ended[round][rank] = now();
     }
-    EXPECT_EQ(link->counts().collectives, 3);
+    EXPECT_EQ(link->counts().collectives, ranks > 1 ? 3 : 0);
   });
   for (std::size_t round = 0; round < 3; ++round) {
     const Stamp last = *std::max_element(begun[round].begin(), begun[round].begin() + ranks);
-    for (int rank = 0; rank < ranks; ++rank) {
-      const Stamp held = ranks > 1 ? 20'000'000 : 0;
-      EXPECT_GE(ended[round][static_cast<std::size_t>(rank)], last + held);
-    }
+    // A rank may make up for an oversleep of up to 200 us.
+    const Stamp held = ranks > 1 ? 19'800'000 : 0;
+    EXPECT_GE(*std::max_element(ended[round].begin(), ended[round].begin() + ranks), last + held);
   }
 }
 
@@ -118,26 +103,25 @@ TEST(EmulatedLink, CountsTheBytesOfTheType) {
     const auto device = make_host_device();
     const auto stream = device->create_stream(StreamRole::kCommunication);
     Rendezvousing inner(control);
-    const auto link = make_emulated_link(&inner, control, {10, 1});
+    const auto link = make_emulated_link(inner, host_hold(), ring_network(control.size(), 10, 1));
     const auto held = [&](DType dtype) {
       control.barrier();
       const Stamp begin = now();
-      link->all_reduce(nullptr, 1'000'000, dtype, *stream);
+      link->communicator().all_reduce(nullptr, 1'000'000, dtype, *stream);
       stream->synchronize();
       return now() - begin;
     };
     EXPECT_GE(held(DType::kFloat16), 16'000'000);
-    EXPECT_GE(held(DType::kFloat32), 32'000'000);
+    EXPECT_GE(held(DType::kFloat32), 31'800'000);
   });
 }
 
 TEST(EmulatedLink, HoldsAnAllToAllForWhatARankSendsOrReceives) {
-  EXPECT_DOUBLE_EQ((LinkModel{10, 4}.all_to_all(4'000'000, 4)), 6'010'000);
   run_ranks(3, [](ControlPlane& control) {
     const auto device = make_host_device();
     const auto stream = device->create_stream(StreamRole::kCommunication);
     Rendezvousing inner(control);
-    const auto link = make_emulated_link(&inner, control, {10, 4});
+    const auto link = make_emulated_link(inner, host_hold(), ring_network(control.size(), 10, 4));
     // The others each send 2.5 MB to rank 0.
     constexpr Shard kPart{0, 2'500'000};
     std::array<PeerBytes, 3> peers{};
@@ -147,7 +131,7 @@ TEST(EmulatedLink, HoldsAnAllToAllForWhatARankSendsOrReceives) {
       peers[0].sent = kPart;
     }
     const Stamp begin = now();
-    link->all_to_all(nullptr, nullptr, peers, *stream);
+    link->communicator().all_to_all(nullptr, nullptr, peers, *stream);
     stream->synchronize();
     EXPECT_GE(now() - begin, control.rank() == 0 ? 10'010'000 : 5'010'000);
     EXPECT_EQ(link->counts().collectives, 1);
@@ -159,12 +143,13 @@ TEST(EmulatedLink, HoldsUnequalMessagesForTheLargestOfThem) {
     const auto device = make_host_device();
     const auto stream = device->create_stream(StreamRole::kCommunication);
     Rendezvousing inner(control);
-    const auto link = make_emulated_link(&inner, control, {10, 4});
+    const auto link = make_emulated_link(inner, host_hold(), ring_network(control.size(), 10, 4));
     const std::uint64_t bytes = control.rank() == 2 ? Rendezvousing::kOfLast : 1000;
     std::array<std::uint64_t, 3> received_bytes{};
     control.barrier();
     const Stamp begin = now();
-    link->all_gather_counted(nullptr, &bytes, 3'000'000, nullptr, received_bytes.data(), *stream);
+    link->communicator().all_gather_counted(nullptr, &bytes, 3'000'000, nullptr,
+                                            received_bytes.data(), *stream);
     stream->synchronize();
     EXPECT_GE(now() - begin, 10'010'000);  // 2 * 8 * 2.5e6 / 4 ns
     EXPECT_EQ(link->counts().collectives, 1);
@@ -178,77 +163,58 @@ TEST(EmulatedLink, CountsThoseThatTookLongerThanTheModel) {
     const auto device = make_host_device();
     const auto stream = device->create_stream(StreamRole::kCommunication);
     Rendezvousing inner(control);
-    // 1e-3 us can never be kept by a real barrier between threads.
-    const auto link = make_emulated_link(&inner, control, {1e-3, 1e9});
+    const auto link = make_emulated_link(inner, host_hold(), ring_network(2, 1, 1e9));
+    inner.delay_ns = 1'000'000;
     float value = 0;
-    for (int round = 0; round < 5; ++round) link->all_reduce(&value, 1, *stream);
+    for (int round = 0; round < 5; ++round) link->communicator().all_reduce(&value, 1, *stream);
     stream->synchronize();
     EXPECT_EQ(link->counts().collectives, 5);
     EXPECT_EQ(link->counts().overran, 5);
-    // A link that idles for as long as it was late has caught up.
     const Stamp late = link->counts().overrun_ns;
-    EXPECT_GT(late, 0);
+    EXPECT_GE(late, 5 * 799'000) << "only the allowance for an oversleep is deducted";
+    // A link that idles for as long as it was late has caught up.
     sleep_until(now() + late);
-    link->all_reduce(&value, 1, *stream);
+    link->communicator().all_reduce(&value, 1, *stream);
     stream->synchronize();
     EXPECT_EQ(link->counts().backlog_ns, link->counts().overrun_ns - late);
   });
 }
 
-TEST(EmulatedLink, SendsNothingForNothing) {
+TEST(EmulatedLink, HoldsNoEmptyCollective) {
   run_ranks(2, [](ControlPlane& control) {
     const auto device = make_host_device();
     const auto stream = device->create_stream(StreamRole::kCommunication);
     Rendezvousing inner(control);
-    const auto link = make_emulated_link(&inner, control, {1e6, 1});
-    link->all_reduce(nullptr, 0, *stream);
-    link->all_gather(nullptr, 0, nullptr, *stream);
-    link->all_gather_counted(nullptr, nullptr, 0, nullptr, nullptr, *stream);
+    const auto link = make_emulated_link(inner, host_hold(), ring_network(control.size(), 1e6, 1));
+    link->communicator().all_reduce(nullptr, 0, *stream);
+    link->communicator().all_gather(nullptr, 0, nullptr, *stream);
+    const std::uint64_t nothing = 0;
+    std::vector<std::uint64_t> received(2);
+    link->communicator().all_gather_counted(nullptr, &nothing, 0, nullptr, received.data(),
+                                            *stream);
     stream->synchronize();
     EXPECT_EQ(link->counts().collectives, 0);
     control.barrier();
   });
 }
 
-TEST(EmulatedLink, RanksThatTakeNoPartGetNone) {
+TEST(EmulatedLink, OneProcessStandsForAnyNumberOfRanks) {
   run_ranks(1, [](ControlPlane& control) {
-    EXPECT_EQ(make_emulated_link(nullptr, control, {1, 1}), nullptr);
-  });
-}
-
-TEST(ArrivalTable, LeavesNoFileBehind) {
-  run_ranks(3, [](ControlPlane& control) {
-    const detail::ArrivalTable table(control, 3);
-    control.barrier();
-    // The key under which the path was agreed on, which is the first of its kind here.
-    const std::string path = control.get("link/3/0/path");
-    EXPECT_THAT(path, HasSubstr("/dev/shm/mergewise-"));
-    EXPECT_FALSE(std::filesystem::exists(path));
-    control.barrier();
-  });
-}
-
-TEST(ArrivalTable, GivesTheLastArrival) {
-  run_ranks(3, [](ControlPlane& control) {
-    detail::ArrivalTable table(control, 3);
-    for (std::int64_t sequence = 0; sequence < 20; ++sequence) {
-      table.arrive(sequence, 100 * sequence + (control.rank() == 1 ? 7 : control.rank()));
-      control.barrier();
-      EXPECT_EQ(table.last_arrival(sequence), 100 * sequence + 7);
-    }
-    control.barrier();
-  });
-}
-
-TEST(ArrivalTable, NoticesARankThatHasNotBegun) {
-  run_ranks(2, [](ControlPlane& control) {
-    detail::ArrivalTable table(control, 2);
-    if (control.rank() == 0) {
-      table.arrive(0, 1);
-      EXPECT_THAT([&] { (void)table.last_arrival(0); },
-                  ThrowsMessage<BackendError>(HasSubstr("rank 1 had not begun it")));
-    }
-    control.barrier();
+    const auto device = make_host_device();
+    const auto stream = device->create_stream(StreamRole::kCommunication);
+    Rendezvousing inner(control);
+    const auto link = make_emulated_link(inner, host_hold(), {});
+    const auto gather = [&] {
+      const Stamp begin = now();
+      link->communicator().all_gather(nullptr, 100'000, nullptr, *stream);
+      stream->synchronize();
+      return now() - begin;
+    };
+    static_cast<void>(gather());
+    EXPECT_EQ(link->counts().collectives, 0) << "one rank has no network";
+    link->hold_to(ring_network(64, 0, 8));
+    EXPECT_GE(gather(), 63 * 100'000);
+    EXPECT_EQ(link->counts().collectives, 1);
   });
 }
 

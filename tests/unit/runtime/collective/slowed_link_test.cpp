@@ -20,10 +20,9 @@ class SlowedLinkTest : public ::testing::Test {
   std::unique_ptr<Stream> stream_ = device_->create_stream(StreamRole::kCommunication);
   EmulatedRanks inner_{4, nullptr, {}};
   std::vector<Stamp> waits_;
-  std::unique_ptr<Communicator> link_ =
-      make_slowed_link(inner_, {1000, 2}, [this](Stream&, const CollectiveWait& wait) {
-        waits_.push_back(wait.time_for(wait.sent_bytes));
-      });
+  std::unique_ptr<Communicator> link_ = make_slowed_link(
+      inner_, {1000, 2},
+      [this](Stream&, const CollectiveWait& wait) { waits_.push_back(wait.time()); });
 };
 
 TEST_F(SlowedLinkTest, WaitsForTheBytesThatARingSends) {

@@ -279,7 +279,7 @@ TEST(PlanBenchmark, CountsWhatCompressedIterationsSent) {
       Replayer::BucketHook(), Iteration{}, Compression{compressor.get()});
   for (const BenchmarkCaseResult& result : benchmark.run().cases) {
     ASSERT_TRUE(result.messages.has_value());
-    const auto iterations = static_cast<std::int64_t>(result.warmup_ns.size() + 12 + 4);
+    const auto iterations = static_cast<std::int64_t>(result.warmup_ns.size() + 12 + 5);
     EXPECT_EQ(result.messages->iterations, iterations) << "warm-up, samples and spans";
     EXPECT_EQ(result.messages->bytes, static_cast<std::uint64_t>(iterations) * 3 * 2);
     EXPECT_EQ(result.messages->nans, 0U);

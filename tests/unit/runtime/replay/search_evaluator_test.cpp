@@ -260,20 +260,20 @@ TEST(SearchEvaluator, WithoutABudgetTheLimitEndsALongSearch) {
 // MergeComp searches a model of 160 equal tensors, whose gradients take as long to send as to
 // compute. Returns the mean loss against the best boundary.
 double mean_loss_of_a_search(double noise, double paused_share) {
-  constexpr std::size_t kTensors = 160;
+  constexpr std::size_t kEqualTensors = 160;
   constexpr int kSearches = 200;
   Profile profile;
   profile.forward_ns = 80e6;
-  profile.tensors.resize(kTensors);
+  profile.tensors.resize(kEqualTensors);
   for (ProfileTensor& tensor : profile.tensors) {
     tensor.bytes = 4;
     tensor.backward_ns = 1e6;
   }
   profile.all_reduce.emplace().isolated = LinearCost{5e5, 0.25e6};
   const TimeModel model(profile);
-  Nanoseconds best = predict_iteration(model, std::vector{kTensors});
-  for (std::size_t end = 1; end < kTensors; ++end)
-    best = std::min(best, predict_iteration(model, std::vector{end, kTensors}));
+  Nanoseconds best = predict_iteration(model, std::vector{kEqualTensors});
+  for (std::size_t end = 1; end < kEqualTensors; ++end)
+    best = std::min(best, predict_iteration(model, std::vector{end, kEqualTensors}));
   std::mt19937 random(1);
   const auto uniform = [&] { return static_cast<double>(random()) / std::mt19937::max(); };
   struct Asking final : PlanEvaluator {
@@ -302,7 +302,7 @@ double mean_loss_of_a_search(double noise, double paused_share) {
       const Nanoseconds pause = uniform() < paused_share ? 30e6 + 170e6 * uniform() : 0;
       return true_ns * (1 + noise * (2 * uniform() - 1)) + pause;
     };
-    SearchEvaluator timed(steps, nullptr, plan_from_ends("test", {kTensors}), settings);
+    SearchEvaluator timed(steps, nullptr, plan_from_ends("test", {kEqualTensors}), settings);
     Asking evaluator(timed);
     const MergePlan found = make_strategy("mergecomp")->search(model, {}, evaluator);
     losses += predict_iteration(model, found) / best - 1;

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/cli/run/run_networks.hpp"
+
+#include "bench/cli/options/job_flags.hpp"
+#include "bench/cli/options/link_option.hpp"
+#include "bench/core/error.hpp"
+#include "bench/tools/simulator/simulation.hpp"
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace mergewise {
+namespace {
+
+NamedNetworks overridden_networks(NamedNetworks named, const NamedNetworks& flags) {
+  if (!flags.clusters.empty()) named.clusters = flags.clusters;
+  if (!flags.bandwidths_gbps.empty()) named.bandwidths_gbps = flags.bandwidths_gbps;
+  if (!flags.latencies_us.empty()) named.latencies_us = flags.latencies_us;
+  if (named.clusters.empty() && named.bandwidths_gbps.empty()) {
+    throw InputError(
+        "--network-latency-us alone names no network: add --network-gbps or --cluster");
+  }
+  return named;
+}
+
+std::vector<JobNetwork> job_networks(const RunConfig& config) {
+  SimulateConfig described;
+  described.source = config.source;
+  use_networks(described, config.networks.value());
+  std::vector<JobNetwork> networks;
+  for (const SimulatedNetwork& loaded : load_networks(described)) {
+    JobNetwork& network = networks.emplace_back(network_of_jobs(loaded, config.ranks));
+    // A history keeps its names whether or not other latencies are measured too.
+    network.cluster = loaded.nodes;
+  }
+  return networks;
+}
+
+}  // namespace
+
+void add_network_options(CLI::App& command, NamedNetworks& networks) {
+  command
+      .add_option("--cluster", networks.clusters,
+                  "Hold each collective to its time on these clusters, of `mergewise list "
+                  "clusters` or in files. The running processes then stand for each of --ranks")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  command
+      .add_option("--network-gbps", networks.bandwidths_gbps,
+                  "The same for networks of these rates, or for the clusters at these rates")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(CLI::Range(RunConfig::Link::kLeastGbps, RunConfig::Link::kMostGbps));
+  command
+      .add_option("--network-latency-us", networks.latencies_us,
+                  "Latencies of one message on those networks (default: the cluster's, else the "
+                  "transport's)")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(CLI::Range(0.0, RunConfig::Link::kMostUs));
+}
+
+void use_network_flags(const std::string& link, const NamedNetworks& networks,
+                       RunRequest& request) {
+  if (networks != NamedNetworks()) {
+    if (!link.empty()) {
+      throw InputError(
+          "--link does not go with --cluster, --network-gbps or --network-latency-us, which name "
+          "other networks: leave out one of them");
+    }
+    request.networks =
+        overridden_networks(request.networks.value_or(NamedNetworks()), checked_networks(networks));
+    request.link.reset();
+  } else if (as_id(link) == "real") {
+    request.flags.link = LinkFlag::kReal;
+  } else if (const auto emulated = parse_link(link)) {
+    const bool names_ranks = request.flags.ranks || !request.flags.swept_ranks.empty();
+    if (request.networks && !names_ranks) {
+      throw InputError(
+          fmt::format("{}: --link A_US,GBPS would start a process for each of its ranks: change "
+                      "its networks with --network-gbps and --network-latency-us, or add --ranks",
+                      request.source.string()));
+    }
+    request.link = emulated;
+    request.networks.reset();
+    request.flags.link = LinkFlag::kEmulated;
+  }
+  // On named networks, one number is a job's size too, and starts no processes.
+  if (request.networks && request.flags.link != LinkFlag::kReal && request.flags.ranks)
+    request.flags.swept_ranks = {*std::exchange(request.flags.ranks, std::nullopt)};
+}
+
+std::vector<LoadedWorkload> on_named_networks(const RunConfig& config,
+                                              const std::vector<LoadedWorkload>& workloads) {
+  const std::vector<JobNetwork> networks = job_networks(config);
+  std::vector<LoadedWorkload> jobs;
+  for (const LoadedWorkload& workload : workloads) {
+    check_suits_named_networks(config.source, workload.workload.name, workload.ratio.has_value(),
+                               workload.costs.all_reduce.has_value());
+    if (std::ranges::count(config.ranks, 1) > 0) jobs.push_back(workload);
+    if (std::ranges::max(config.ranks) == 1) continue;
+    for (const JobNetwork& network : networks) jobs.emplace_back(workload).network = network;
+  }
+  return jobs;
+}
+
+}  // namespace mergewise

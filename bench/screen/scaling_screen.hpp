@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lays out the tables of a run that scales, and that of the changes against --baseline.
+#pragma once
+
+#include "bench/result/result.hpp"
+#include "bench/screen/screen_table.hpp"
+
+#include <span>
+
+namespace mergewise {
+
+/// Networks that do not fit into `width` together get further tables.
+[[nodiscard]] std::vector<ScreenTable> scaling_screen_tables(std::span<const CaseRecord> cases,
+                                                             const StrategyVerdict& verdict,
+                                                             std::size_t width);
+
+/// Returns a table without groups if the verdict has no such changes.
+[[nodiscard]] ScreenTable versus_table(std::span<const CaseRecord> cases,
+                                       const StrategyVerdict& verdict);
+
+}  // namespace mergewise

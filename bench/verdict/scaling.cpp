@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/scaling.hpp"
+
+#include "bench/core/median.hpp"
+#include "bench/result/comparisons.hpp"
+#include "bench/result/trust.hpp"
+
+#include <cmath>
+#include <map>
+
+namespace mergewise {
+namespace {
+
+// What the jobs of one workload have in common on all ranks and networks.
+JobKey workload_of(const CaseRecord& record) {
+  JobKey key = of_workload_entry(key_of(record.job));
+  key.accelerator = record.job.accelerator;
+  return key;
+}
+
+bool has_time_in_all_launches(const StepEvidence& evidence, std::size_t i) {
+  if (evidence.basis() == VerdictBasis::kPredicted) return evidence.has_step(i);
+  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
+    if (!is_timed(evidence.cases(launch)[i])) return false;
+  }
+  return !is_swept(evidence.cases()[i]);
+}
+
+std::map<JobKey, std::size_t> one_rank_cases(const StepEvidence& evidence,
+                                             std::span<const CaseRow> rows) {
+  std::map<JobKey, std::size_t> bases;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const CaseRecord& record = evidence.cases()[i];
+    const bool is_plain = record.job.ranks == 1 && record.set.compressor == "none";
+    if (!is_plain || !has_time_in_all_launches(evidence, i)) continue;
+    const auto [base, is_new] = bases.try_emplace(workload_of(record), i);
+    if (rows[i].is_default && !rows[base->second].is_default) base->second = i;
+  }
+  return bases;
+}
+
+// Dividing round by round cancels a machine's drift, which would be a few points between sets.
+Ratio against_compute_alone(const CaseRecord& record) {
+  const Timing& timed = record.timed;
+  const std::vector<Nanoseconds>& alone = timed.compute_alone_rounds_ns;
+  const MeasuredTimes own{timed.summary.value(),
+                          split_rounds(timed.samples_ns, timed.block, timed.rounds)};
+  Ratio ratio =
+      time_ratio({summarize(alone, 1, 1), split_rounds(alone, 1)}, own, timed.block, true);
+  std::vector<double> of_rounds;
+  for (std::size_t round = 0; round < std::min(alone.size(), own.rounds.size()); ++round)
+    of_rounds.push_back(alone[round] / std::max(median(own.rounds[round]), 1.0));
+  ratio.value = median(of_rounds);
+  ratio.interval.low = std::min(ratio.interval.low, ratio.value);
+  ratio.interval.high = std::max(ratio.interval.high, ratio.value);
+  return ratio;
+}
+
+Ratio efficiency_in_launch(std::span<const CaseRecord> cases, std::size_t i, std::size_t base) {
+  if (!cases[i].timed.compute_alone_rounds_ns.empty()) return against_compute_alone(cases[i]);
+  if (i == base) return {.value = 1, .interval = {.low = 1, .high = 1}};
+  return ratio_across_jobs(cases[base], cases[i]);
+}
+
+Estimate measured_efficiency(const StepEvidence& evidence, std::size_t i, std::size_t base) {
+  Ratio ratio = efficiency_in_launch(evidence.cases(), i, base);
+  if (evidence.launches() > 1) {
+    std::vector<double> logs;
+    for (std::size_t launch = 0; launch < evidence.launches(); ++launch)
+      logs.push_back(std::log(efficiency_in_launch(evidence.cases(launch), i, base).value));
+    ratio = between_launches(logs);
+  } else if (!evidence.step_interval(i) || !evidence.step_interval(base)) {
+    return {.value = ratio.value};
+  }
+  return {.value = ratio.value, .low = ratio.interval.low, .high = ratio.interval.high};
+}
+
+Estimate scaled_by(Estimate estimate, double factor) {
+  for (std::optional<double>* figure : {&estimate.value, &estimate.low, &estimate.high}) {
+    if (*figure) **figure *= factor;
+  }
+  return estimate;
+}
+
+Estimate samples_per_second(const StepEvidence& evidence, std::size_t i) {
+  const JobRecord& job = evidence.cases()[i].job;
+  const double samples = static_cast<double>(job.ranks) * static_cast<double>(job.batch) *
+                         static_cast<double>(job.accumulation);
+  if (samples <= 0) return {};
+  const auto rate = [&](Nanoseconds step) { return 1e9 * samples / std::max(step, 1.0); };
+  Estimate estimate{.value = rate(evidence.step(i))};
+  if (const auto steps = evidence.step_interval(i)) {
+    estimate.low = rate(steps->high);
+    estimate.high = rate(steps->low);
+  }
+  return estimate;
+}
+
+// The network would have been faster than this machine let it be, by an unknown amount.
+void keep_lower_ends(CaseRow& row) {
+  for (Estimate* estimate : {&row.efficiency, &row.speedup, &row.samples_per_s})
+    *estimate = {.low = estimate->low ? estimate->low : estimate->value};
+}
+
+}  // namespace
+
+void add_scaling(const StepEvidence& evidence, std::span<CaseRow> rows) {
+  const bool is_predicted = evidence.basis() == VerdictBasis::kPredicted;
+  const std::map<JobKey, std::size_t> bases = one_rank_cases(evidence, rows);
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const CaseRecord& record = evidence.cases()[i];
+    if (record.job.ratio_fit || !has_time_in_all_launches(evidence, i)) continue;
+    CaseRow& row = rows[i];
+    const auto base = bases.find(workload_of(record));
+    if (is_predicted && record.compute_alone_ns && evidence.step(i) > 0) {
+      row.efficiency = {.value = *record.compute_alone_ns / evidence.step(i)};
+    } else if (!is_predicted && base != bases.end()) {
+      row.efficiency = measured_efficiency(evidence, i, base->second);
+    }
+    row.speedup = scaled_by(row.efficiency, record.job.ranks);
+    row.samples_per_s = samples_per_second(evidence, i);
+    if (row.flags.has(Flag::kMachineBound)) keep_lower_ends(row);
+  }
+}
+
+}  // namespace mergewise
