@@ -49,6 +49,7 @@ nav:
   - Guide:
       - tutorial.md
       - running.md
+      - scaling.md
       - papers.md
       - clusters.md
       - report.md
