@@ -76,9 +76,12 @@ ALLOWED = {
     CLUSTER_CHECK: ["bench/core", "bench/stats", *REPLAYING, RESULT, BACKEND],
     CALIBRATION: [
         "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, BACKEND,
-        CLUSTER_CHECK, TIMING, "bench/config/json_member.hpp",
+        CLUSTER_CHECK, TIMING, "bench/config/json_member.hpp", "bench/config/run_config.hpp",
     ],
-    TERMINAL: ["bench/core", "bench/config", "bench/loaders", CONTROL, RESULT, SCREEN, CLUSTER_CHECK],
+    TERMINAL: [
+        "bench/core", "bench/config", "bench/cost", "bench/plan", "bench/loaders", CONTROL, RESULT, VERDICT, SCREEN,
+        CLUSTER_CHECK,
+    ],
     SESSION: [
         *PLANNING, *REPLAYING, "bench/loaders", RESULT, BACKEND, CLUSTER_CHECK, CALIBRATION, VERDICT, TERMINAL, RUN,
         SCREEN, "bench/measure/ratio",

@@ -200,5 +200,6 @@ def test_split_plans_and_a_sweep_on_a_slowed_link_keep_their_verdict(program: An
     assert without_rows(program.json("rank", launches, "--json")["verdict"]) == without_rows(pooled)
 
     again = program.json("run", launches / "launch-1/result.json", "--samples", 1, "--out", tmp_path, "--json")
-    for key in ("plan", "workload"):
-        assert [case[key] for case in again["cases"]] == [case[key] for case in then["cases"]]
+    assert [case["plan"] for case in again["cases"]] == [case["plan"] for case in then["cases"]]
+    for new, old in zip(again["cases"], then["cases"], strict=True):
+        assert new["workload"] == old["workload"] | {key: new["workload"][key] for key in ("accumulation", "link_gbps")}

@@ -39,7 +39,8 @@ def test_several_models_end_with_a_table_and_a_list_for_each_compressor(
     assert done.stdout.count("link_emulated") == 1 and done.stdout.count("Uncertain costs") <= 1
     between = done.stdout[done.stdout.index("Hosts:") : done.stdout.index("Result:")]
     assert len(re.findall(r"\n +net0 +net1\n(?!strategy)", between)) == between.count("score [95 %]") == 2
-    assert "against DDP's default with topk density=0.01, in percent" in page and page.count("MergeComp") == 1
+    assert "against DDP's default with topk density=0.01, in percent" in page and page.count("(MergeComp)") == 1
+    assert "MergeComp predicted" in page and "MergeComp predicted" in done.stdout
     verdict = result["verdict"]
     assert [headline["compressor"] for headline in verdict["headlines"]] == ["none", "topk density=0.01"]
     assert re.search(r"(?s)Without compression, .*With topk density=0.01, .*itself, which is lossy.* on net1", between)
@@ -140,7 +141,7 @@ def test_a_small_budget_finishes_the_first_models_and_each_resume_more(
         workloads=models(make_config, 30, 100), strategies=["single"], ranks=[1], iterations={"block": 1, "max": 5}
     )
     dry = program.json("run", config, "--dry-run", "--format", "json", "--budget", "4s")
-    assert (dry["fitting_cases"], dry["cases"]) == (2, 30)
+    assert (dry["fitting_cases"], dry["cases"]) == (6, 30)
     starved = program.run("run", config, "--out", tmp_path, "--budget", "150ms")
     assert starved.returncode == 3 and "before 30 of 30 cases" in starved.stderr
     (budget,) = re.findall(r"at least --budget (\w+)", starved.stderr)

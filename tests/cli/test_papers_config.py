@@ -88,8 +88,8 @@ def test_the_dry_run_counts_the_steps_of_a_search(program, make_config):
     assert predicted["search_ns"] == 0 and timed["needed_ns"] == pytest.approx(
         predicted["needed_ns"] + timed["search_ns"]
     )
-    # It tries 8 to 16 of 160 boundaries with 5 to 9 steps each, where measuring its plan takes 14.
-    assert 3 < timed["search_ns"] / predicted["needed_ns"] < 11
+    # It tries 8 to 16 of 160 boundaries with a backward pass each, where measuring its plan takes 11 steps.
+    assert 0.5 < timed["search_ns"] / predicted["needed_ns"] < 1.5
     assert "which the budget will cut short" in " ".join(
-        program.run("run", config, "--dry-run", "--budget", "1m").stdout.split()
+        program.run("run", config, "--dry-run", "--budget", "10s").stdout.split()
     )

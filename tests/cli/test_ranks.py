@@ -147,7 +147,7 @@ def test_a_killed_rank_is_named_once_and_nothing_finished_is_lost(program, make_
     document["workloads"].append({"file": "endless.model.yaml"})
     config.write_text(json.dumps(document))
     process = program.start("run", config, "--out", out)
-    lines_until(process, "endless, 3 ranks: warming up")
+    lines_until(process, "endless, 3 ranks: measuring")
     wait_for_a_block(ranks_of(process.pid)[victim])
     told = kill_a_rank(process, 3, victim)
     assert "bucket" in told
@@ -164,7 +164,7 @@ def test_the_table_of_what_is_finished_is_printed_once(program, make_config, tmp
     config = make_config("quick", strategies=["single"],
                          workloads=[{"file": "quick.model.yaml"}, {"file": "endless.model.yaml"}])
     process = program.start("run", config, "--out", tmp_path, "--format", form)
-    lines_until(process, "endless, 2 ranks: warming up")
+    lines_until(process, "endless, 2 ranks: measuring")
     os.kill(ranks_of(process.pid)[victim], signal.SIGKILL)
     out, errors = process.communicate(timeout=60)
     table, other = (out, errors) if form == "table" else (errors, out)

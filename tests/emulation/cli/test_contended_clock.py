@@ -43,7 +43,7 @@ def run(version, machine):
         )
         result = machine.result()
         assert result["complete"] and "the times are virtual" in output
-        assert {(case["status"], case["ranks"]) for case in result["cases"]} == {("ok", gpus)}
+        assert {(case["status"], case["running_ranks"]) for case in result["cases"]} == {("ok", gpus)}
         return output, result
 
     return on_gpus
