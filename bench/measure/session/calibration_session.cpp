@@ -382,10 +382,10 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
     fmt::print(standard_output(), "{}\n", to_json(record).dump(2));
     return;
   }
-  const std::string text = fmt::format("{}{}\nHosts:   {} on {}\nVerdict: {}.\n",
-                                       device_line(*record.environment, record.link.has_value()),
-                                       calibration_text(record), counted(record.ranks, "rank"),
-                                       hosts_text(record.hosts), calibration_verdict(record));
+  const std::string text = fmt::format(
+      "{}{}\nHosts:   {} on {}\nVerdict: {}.\n",
+      device_line(*record.environment, record.link && record.ranks == 1), calibration_text(record),
+      counted(record.ranks, "rank"), hosts_text(record.hosts), calibration_verdict(record));
   fmt::print("{}", fit_to_terminal(text));
   if (!record.profile.empty()) {
     fmt::print("Profile: {} (mergewise plan --profile reads it)\n", record.profile);

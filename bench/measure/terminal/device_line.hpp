@@ -9,7 +9,7 @@
 
 namespace mergewise {
 
-/// `environment` is rank 0's environment record. On a GPU, an emulated link replaces NCCL.
-[[nodiscard]] std::string device_line(const nlohmann::json& environment, bool emulates_link);
+/// `environment` is rank 0's environment record. On a single GPU, an emulated link replaces NCCL.
+[[nodiscard]] std::string device_line(const nlohmann::json& environment, bool emulates_nccl);
 
 }  // namespace mergewise

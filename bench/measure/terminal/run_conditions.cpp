@@ -253,9 +253,11 @@ std::string job_line(const Result& result, const StrategyVerdict& verdict) {
 }  // namespace
 
 Conditions run_conditions(const Result& first, const StrategyVerdict& verdict) {
-  const bool emulates_link = std::ranges::any_of(
-      first.cases, [](const CaseRecord& record) { return record.timed.link.has_value(); });
-  std::string device = device_line(*first.environment, emulates_link);
+  const auto has_link = [](const CaseRecord& record) { return record.timed.link.has_value(); };
+  const auto is_alone = [](const CaseRecord& record) { return record.job.running_ranks <= 1; };
+  const bool emulates_nccl =
+      std::ranges::any_of(first.cases, has_link) && std::ranges::all_of(first.cases, is_alone);
+  std::string device = device_line(*first.environment, emulates_nccl);
   device.pop_back();
   return {.device = std::move(device),
           .compute_and_link = compute_and_link(first),

@@ -22,6 +22,7 @@ class HostHold final : public StreamHold {
       counts_.backlog_ns = std::max<Stamp>(counts_.backlog_ns.value_or(0) - idle, 0);
       // No collective begins before it was issued.
       begin_ = std::max(issued, arrival - std::max<Stamp>(overslept_ - idle, 0));
+      head_start_ = arrival - begin_;
     });
   }
 
@@ -37,17 +38,20 @@ class HostHold final : public StreamHold {
   void hold_until(Stamp end) {
     constexpr Stamp kLongestOversleep = 200'000;
     ++counts_.collectives;
-    if (now() > end) ++counts_.overran;
+    const Stamp done = now();
+    if (done > end + head_start_) ++counts_.overran;
     sleep_until(end);
     idle_since_ = now();
     const Stamp late = idle_since_ - end;
-    overslept_ = std::min(late, kLongestOversleep);
+    // A slow transfer is no oversleep, so it only passes on what it could not make up for.
+    overslept_ = std::min(late, done > end ? head_start_ : kLongestOversleep);
     counts_.overrun_ns += late - overslept_;
     counts_.backlog_ns = counts_.backlog_ns.value_or(0) + late - overslept_;
   }
 
   LinkCounts counts_;
   Stamp begin_ = 0;
+  Stamp head_start_ = 0;
   Stamp overslept_ = 0;
   Stamp idle_since_ = 0;
 };

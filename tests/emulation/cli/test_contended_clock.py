@@ -100,7 +100,7 @@ def test_compute_that_nccl_slows_down_stands_beside_the_hidden_share(run, machin
     )
     overlapped, alone = (row["compute_slowdown"] for row in result["verdict"]["rows"])
     assert overlapped > 0.02 and alone == pytest.approx(0, abs=0.005)
-    assert output.count(" % (compute +") == 1 and "(compute\N{NO-BREAK SPACE}+" in machine.page()
+    assert output.count("] (compute +") == 1 and "(compute\N{NO-BREAK SPACE}+" in machine.page()
     assert "In ddp, the compute took up to " in output
 
 
@@ -235,10 +235,16 @@ def test_one_gpu_and_two_stand_for_the_same_ranks(version, machine):
         variables = clock_variables(BUILD, machine.directory, gpus, "h100") | OTHER_NCCL
         point = ("--model", "resnet50", "--ranks", "1,16", "--cluster", "ethernet_10g", "--strategy", "ddp,single")
         words = ("run", "scaling", "--device", "cuda", *point, "--compressor", "none", "--samples", 3, "--out", ".")
-        machine.call(BUILD / "bin/mergewise", *words, **variables)
+        output = machine.call(BUILD / "bin/mergewise", *words, **variables)
+        assert ("a kernel emulates NCCL" in output) == (gpus == 1)
         result = machine.result()
         held = [pair for pair in zip(result["cases"], result["verdict"]["rows"], strict=True) if pair[0]["ranks"] > 1]
-        assert {(case["ranks"], case["running_ranks"], case["verified"]) for case, _ in held} == {(16, gpus, True)}
+        assert {(case["ranks"], case["running_ranks"], case["status"]) for case, _ in held} == {(16, gpus, "ok")}
         efficiencies.append({case["strategy"]: row["efficiency"]["value"] for case, row in held})
     assert efficiencies[0] == pytest.approx(efficiencies[1], rel=0.05)
     assert efficiencies[0]["single"] < efficiencies[0]["ddp"] < 0.9
+
+
+def test_a_variable_that_disturbs_the_overlap_stays_on_the_page(run, machine):
+    run(2, "h100", "standard", *ONE_JOB, "--strategy", "ddp", "--samples", 1, CUDA_DEVICE_MAX_CONNECTIONS="1")
+    assert "Environment variable:</strong> CUDA_DEVICE_MAX_CONNECTIONS=1" in machine.page()

@@ -31,7 +31,6 @@ def test_a_variable_that_a_training_may_have_gets_a_warning(machine):
     assert output.partition("\nWarnings:\n")[2].count("- CUDA_DEVICE_MAX_CONNECTIONS=1") == 1
     for case in machine.result()["cases"]:
         assert [(finding["kind"], finding["mend"]) for finding in case["findings"]] == [("variable", False)]
-    assert "Environment variable: CUDA_DEVICE_MAX_CONNECTIONS=1" in machine.page()
 
 
 @pytest.mark.parametrize(

@@ -180,6 +180,24 @@ TEST(EmulatedLink, CountsThoseThatTookLongerThanTheModel) {
   });
 }
 
+TEST(EmulatedLink, DoesNotTakeASlowTransferForAnOversleep) {
+  run_ranks(1, [](ControlPlane& control) {
+    constexpr int kCollectives = 20;
+    const auto device = make_host_device();
+    const auto stream = device->create_stream(StreamRole::kCommunication);
+    Rendezvousing inner(control);
+    inner.delay_ns = 100'000;
+    const auto link = make_emulated_link(inner, host_hold(), ring_network(2, 1, 1e6));
+    float value = 0;
+    for (int i = 0; i < kCollectives; ++i) {
+      link->communicator().all_reduce(&value, 1, *stream);
+      stream->synchronize();
+    }
+    EXPECT_EQ(link->counts().overran, kCollectives);
+    EXPECT_GE(link->counts().overrun_ns, kCollectives * 90'000);
+  });
+}
+
 TEST(EmulatedLink, HoldsNoEmptyCollective) {
   run_ranks(2, [](ControlPlane& control) {
     const auto device = make_host_device();
