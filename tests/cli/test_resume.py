@@ -41,7 +41,9 @@ def test_a_killed_run_goes_on_after_its_finished_sets_on_another_host(
     assert len(steps) == 2 and all(f" {step}" in done.stdout for step in steps)
     assert "2 ranks on n1, and later on n2." in done.stdout
     after = result_of(out)
-    assert after["complete"] and after["cases"][: len(finished)] == finished
+    # The diagnosis is made anew at the end, where it can point to the other sets' compressors.
+    kept, then = ([case | {"diagnosis": None} for case in cases] for cases in (after["cases"], finished))
+    assert after["complete"] and kept[: len(then)] == then
     assert [case["hosts"] for case in after["cases"][len(finished) :]] == [["n2", "n2"]] * (4 - len(finished))
     assert [after[key] for key in ("started", "environment")] == [before[key] for key in ("started", "environment")]
     assert [run["kept_cases"] for run in after["resumed"]] == [len(finished)]

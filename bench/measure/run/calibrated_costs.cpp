@@ -216,7 +216,9 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
 
 const Replayer::LayerTimes& CalibratedCosts::time_layers(const Workload& workload,
                                                          Replayer* replayer) {
-  const std::pair key(workload.name, workload.batch);
+  // Two model files may have the same name.
+  const std::tuple key(workload.name, workload.batch, workload.tensors.size(),
+                       workload.backward_ns());
   if (!timed_batches_.contains(key))
     timed_batches_.emplace(key, measure_layers(testbed_.control, replayer));
   return timed_batches_.at(key);

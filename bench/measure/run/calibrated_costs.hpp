@@ -8,6 +8,8 @@
 #include "bench/measure/run/budget.hpp"
 #include "bench/measure/run/testbed.hpp"
 
+#include <tuple>
+
 namespace mergewise {
 
 /// All ranks must make the same calls. Those that measure throw StoppedBySignal.
@@ -43,7 +45,8 @@ class CalibratedCosts {
   std::list<RatioJobs> fitted_;  // for each number of ranks
   // The rest holds for the current ranks. With simulated compute, the overhead of a bucket depends
   // only on the compressor.
-  std::map<std::pair<std::string, std::int64_t>, Replayer::LayerTimes> timed_batches_;  // by model
+  std::map<std::tuple<std::string, std::int64_t, std::size_t, Nanoseconds>, Replayer::LayerTimes>
+      timed_batches_;
   std::map<const LoadedWorkload*, Replayer::LayerTimes> layer_times_;  // of the jobs that began
   std::map<std::string, Nanoseconds> bucket_overheads_;
   Bytes all_reduce_bytes_ = 0;  // up to which it was calibrated
