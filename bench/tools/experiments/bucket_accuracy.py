@@ -115,7 +115,7 @@ def report(outcomes: dict[Variant, list[Outcome]]) -> str:
         lines.append(f"| {variant.name} | {len(variant.buckets) or ''} | {seeds} % | {fmean(last):.1f} %, {change} |")
     minutes = sum(outcome.cpu_seconds for own in outcomes.values() for outcome in own) / 60
     last_epochs = ", ".join(f"{accuracy:.1f}" for accuracy in dense[-4:])
-    lines += ["", f"In the last of its {len(dense)} epochs, dense training reached {last_epochs} %."]
+    lines += ["", f"In the last four of its {len(dense)} epochs, dense training reached {last_epochs} %."]
     return "\n".join([*lines, f"All trainings together took {minutes:.0f} CPU minutes."])
 
 
