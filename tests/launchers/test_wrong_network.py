@@ -2,6 +2,7 @@
 """Wrong interfaces and addresses on four emulated hosts, h0 to h3 at 10.77.0.1 to 10.77.0.4."""
 
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -52,7 +53,8 @@ def test_only_a_link_that_allows_it_gives_way_to_the_real_network(environment: d
     config = (folder / "bench.yaml").read_text()
     (folder / "bench.yaml").write_text(config + "link: {a_us: 10, gbps: 4}\n")
     done = on_hosts(RUN, environment, folder)
-    assert done.returncode != 0 and "only_on_one_host" in done.stderr
+    assert done.returncode == 0 and "Link: emulated" in done.stdout, done.stderr
+    shutil.rmtree(folder / "out")
     (folder / "bench.yaml").write_text(config + "link: {a_us: 10, gbps: 4, only_on_one_host: true}\n")
     for command in (RUN, f"{RUN} --resume", "mergewise run out/bench"):
         done = on_hosts(command, environment, folder)

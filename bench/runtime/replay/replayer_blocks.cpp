@@ -148,6 +148,8 @@ std::size_t Replayer::span_events(const PreparedPlan& plan) const {
 }
 
 void Replayer::make_recorders(PreparedPlan& plan, int iterations, bool watches_host) {
+  std::erase_if(plan.recorders,
+                [&](const SpanRecorder& own) { return own.watches_host() != watches_host; });
   while (std::ssize(plan.recorders) < iterations)
     plan.recorders.emplace_back(device_, span_events(plan), watches_host);
 }

@@ -44,6 +44,7 @@ class SpanRecorder {
 
   /// Forgets the spans, so that the events can record another iteration.
   void clear();
+  [[nodiscard]] bool watches_host() const { return watches_host_; }
 
   /// Starts the stream's next span here.
   void open(Lane lane, Stream& stream);

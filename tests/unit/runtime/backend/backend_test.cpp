@@ -56,13 +56,13 @@ TEST(BackEnd, ALinkOfGpusNeedsOneThatStandsForSeveral) {
   const auto rejected = [](const Change& change, const std::string& part) {
     expect_rejected("cuda", change, part);
   };
-  rejected([](RunConfig& config) { config.link = {1, 1}; }, "such as 'ranks: 8'");
+  rejected([](RunConfig& config) { config.link = {1, 1}; }, "as in 'ranks: 8'");
   rejected(
       [](RunConfig& config) {
         config.link = {1, 1, 8};
         config.ranks = {1, 2};
       },
-      "expected 'ranks: [1]'");
+      "give it with 'ranks: [1]'");
   rejected(
       [](RunConfig& config) {
         config.link = {1, 1, 8};

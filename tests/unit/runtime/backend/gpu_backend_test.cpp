@@ -88,7 +88,8 @@ TEST(GpuBackend, OneGpuStandsForAsManyRanksAsItsLinkHas) {
   ASSERT_THAT(result.cases, SizeIs(2));
   for (const CaseRecord& record : result.cases) {
     EXPECT_TRUE(record.timed.verified) << record.outcome.reason;
-    EXPECT_EQ(record.job.ranks, 1);
+    EXPECT_EQ(record.job.ranks, 8);
+    EXPECT_EQ(record.job.running_ranks, 1);
     ASSERT_TRUE(record.timed.link.has_value());
     EXPECT_EQ(record.timed.link->ranks, 8);
     EXPECT_GT(record.timed.link->collectives, 0);
