@@ -53,6 +53,9 @@ struct CalibrationSettings {
   /// The operation is a collective, so the smallest size runs untimed before each measurement. The
   /// functions that time collectives set this.
   bool aligns_ranks = false;
+  /// Waits for that untimed collective. An emulated link on CPUs would otherwise deduct its
+  /// oversleep from the timed one.
+  bool awaits_alignment = false;
   /// Is called before a measurement, with a bound on its operations. It may be empty.
   std::function<void(std::size_t)> prepare{};
   std::function<bool()> stop_requested;

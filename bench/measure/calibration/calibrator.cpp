@@ -223,6 +223,7 @@ std::vector<double> Calibrator::time_locally(Bytes bytes, CostVariant variant, i
     // The ranks leave a barrier at different times. An untimed collective absorbs that skew, which
     // would otherwise count as latency.
     if (settings_.aligns_ranks && warm_) operation_(settings_.sizes.front());
+    if (settings_.awaits_alignment) stream_->synchronize();
     stream_->record(*begin_);
     for (int i = 0; i < count; ++i) operation_(bytes);
     stream_->record(*end_);

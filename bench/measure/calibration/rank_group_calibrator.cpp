@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
 
+#include "bench/core/device_kind.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 
 #include <fmt/format.h>
@@ -108,6 +109,7 @@ CalibrationSettings RankGroupCalibrator::settings(const std::string& what, Bytes
       thorough != nullptr ? thorough_settings(*thorough, what, largest, time_ns, seed_)
                           : quick_settings(std::get<QuickCalibration>(setting_), largest, time_ns);
   chosen.dtype = group_.grad_dtype;
+  chosen.awaits_alignment = group_.connection.link && !is_gpu(backend_.device().id());
   chosen.stop_requested = stop_requested_;
   return chosen;
 }
