@@ -18,11 +18,12 @@ min_backward: 100ms
 min_latency: 500us
 
 compressors: [none, {topk: {density: 0.01}}]
-strategies: [ddp, wfbp, single, mg_wfbp, omgs, mergecomp]
+# Every user of DDP can tune its bucket size, so the papers are also measured against that, and against our own buckets.
+strategies: [ddp, wfbp, single, tuned, robust, mg_wfbp, omgs, mergecomp]
 strategies_by_compressor:
-  none: [ddp, wfbp, single, mg_wfbp]
-  topk: [ddp, wfbp, single, omgs, mergecomp]
-search: replay    # MergeComp times its candidate plans, as its paper does.
+  none: [ddp, wfbp, single, tuned, robust, mg_wfbp]
+  topk: [ddp, wfbp, single, tuned, robust, omgs, mergecomp]
+search: replay    # `tuned` times its candidate plans as a user would, and MergeComp as its paper does.
 
 compute: {mode: gemm}
 compute_on_gpus: {mode: gemm, precision: mixed, priority: own, accelerator: h100}

@@ -12,9 +12,8 @@ from typing import Any
 import pytest
 from processes import result_of
 
-CASES = {("none", name) for name in ("ddp", "wfbp", "single", "mg_wfbp")} | {
-    ("topk", name) for name in ("ddp", "wfbp", "single", "omgs", "mergecomp")
-}
+RIVALS = ("ddp", "wfbp", "single", "tuned", "robust")
+CASES = {("none", name) for name in (*RIVALS, "mg_wfbp")} | {("topk", name) for name in (*RIVALS, "omgs", "mergecomp")}
 
 
 @contextmanager
@@ -71,8 +70,9 @@ def test_a_short_form_verifies_and_measures_the_three_papers(program: Any, tmp_p
     assert re.search(
         r"Compute: real GEMMs\. Link: real, within one host, and slowed, with .*s of latency\.", done.stdout
     )
-    (searched,) = (case for case in cases if case.get("probes"))
-    assert searched["strategy"] == "mergecomp" and "search_cut_short" not in searched["flags"]
+    searched = [case for case in cases if case.get("probes")]
+    assert {case["strategy"] for case in searched} == {"tuned", "mergecomp"}
+    assert not any("search_cut_short" in case["flags"] for case in searched)
     assert re.search(r"searching for mergecomp: \d+ candidates timed, the best gains [\d.]+ % on one", done.stderr)
 
 

@@ -225,7 +225,7 @@ def test_every_job_of_papers_real_reaches_its_ratio(run, gpus, model):
     batches = [line.split()[1:] for line in output.splitlines() if line.startswith("batch ")]
     assert {len(row) for row in batches} == {4}
     assert {int(batch) for row in batches for batch in row} == {case["workload"]["batch"] for case in result["cases"]}
-    assert len(result["cases"]) == 4 * 9
+    assert len(result["cases"]) == 4 * 13
     assert all(case["workload"]["comm_ratio"] == pytest.approx(1, abs=0.1) for case in result["cases"])
 
 
