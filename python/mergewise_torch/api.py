@@ -66,7 +66,7 @@ def tune(
     added to the next gradients. The strategies "omgs" and "mergecomp" always compress. Under fp16 autocast, only "int8"
     and "int4" work without `scaler`. Nothing is compressed if the hook's memory does not fit, or if the DDP has a hook.
 
-    Without `compress`, the result is cached as help(find_buckets) describes. With it, help(compress_gradients) says
+    Without `compress`, the result can be cached as help(find_buckets) describes. With it, help(compress_gradients) says
     what happens under join() and when a rank fails.
 
     Give the logger "mergewise" a handler or a level to redirect or silence the messages. Warnings use `warnings`.
@@ -263,11 +263,11 @@ def find_buckets(
     parameters and a `device_mesh` that is part of another, because DDP would change the model permanently. It also
     rejects a model that spans several GPUs, and a lazy module before its first forward pass.
 
-    The cached result (mergewise/buckets/1) has the measured times, and a profile for `mergewise plan` lies next to it.
-    An undecided result is measured again if you raise the budget. The result is reused for the same parameter shapes,
-    DDP arguments, hardware, ranks, NCCL_* settings and PyTorch version. As a check, a few steps are timed, and must be
-    within 25 % of the cached time. The cache can miss a change of network, because of that tolerance, and because
-    find_buckets() sends no gradients in those steps.
+    Every call measures, unless the variable MERGEWISE_CACHE names a directory on the first rank's host. The result that
+    is cached there (mergewise/buckets/1) has the measured times, and a profile for `mergewise plan` lies next to it. An
+    undecided result is measured again if you raise the budget. The result is reused for the same parameter shapes, DDP
+    arguments, hardware, ranks, NCCL_* settings and PyTorch version. As a check, a few steps are timed, and must be
+    within 25 % of the cached time. That check can miss a change of network, so name one directory for each network.
 
     Args:
         model: The bare module or its DDP.

@@ -111,6 +111,7 @@ def test_the_cached_answer_serves_only_the_same_job_at_the_same_speed():
             assert outcome[name]["found"] == outcome["first"]["found"] and outcome[name]["steps"] == 5
         for name in ("slower", "faster", "other shapes", "more frozen", "other NCCL", "damaged", "nowhere"):
             assert outcome[name]["steps"] >= 20, name
+        assert outcome["not asked"]["steps"] >= 20 and "Cached" not in outcome["not asked"]["said"]
     first = of(2, "remembered")[0]
     assert "to measure again, delete" in first["second"]["said"] and "could not be cached" in first["nowhere"]["said"]
     assert "steps of 100.0 ms without communication, and they now take 126.0 ms" in first["slower"]["said"]

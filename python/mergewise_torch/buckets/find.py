@@ -103,7 +103,7 @@ def _search(
 
 
 def _with_notes(job: Job, result: SearchResult, where: str) -> tuple[Arguments, str]:
-    return result.caps, " ".join([result.text, *job.notes, where])
+    return result.caps, " ".join(filter(None, [result.text, *job.notes, where]))
 
 
 def _differences(job: Job) -> list[str]:

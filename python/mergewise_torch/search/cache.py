@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Caches the result of a bucket search in a file, so a job with the same model and setup need not measure again."""
+"""Caches the result of a bucket search in a file, so a job with the same model and setup need not measure again.
+
+The key cannot tell that the network has changed, so only a job that sets MERGEWISE_CACHE uses the cache.
+"""
 
 import hashlib
 import json
@@ -58,13 +61,18 @@ def cache_key(info: DdpModelInfo, ranks: Ranks) -> CacheKey:
     }
 
 
+def _is_requested() -> bool:
+    return bool(os.environ.get("MERGEWISE_CACHE"))
+
+
 def cache_file(key: CacheKey) -> Path:
-    directory = os.environ.get("MERGEWISE_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache") / "mergewise"
-    return Path(os.path.expanduser(directory)) / f"buckets-{_digest(key)}.json"
+    return Path(os.path.expanduser(os.environ["MERGEWISE_CACHE"])) / f"buckets-{_digest(key)}.json"
 
 
 def load_result(key: CacheKey, budget: float) -> tuple[SearchResult, float] | None:
     """Returns the result and its step time, unless it is missing, damaged, or inconclusive with a smaller budget."""
+    if not _is_requested():
+        return None
     try:
         document = json.loads(cache_file(key).read_text(encoding="utf-8-sig"))
         result, step_ns = SearchResult(**document["answer"]), float(document["step_ns"])
@@ -80,6 +88,8 @@ def is_same_step(recorded_ns: float, measured_ns: float) -> bool:
 
 def save_result(key: CacheKey, budget: float, result: SearchResult, profile: Profile, step_ns: float) -> str:
     """Saves the result and the profile, and returns a sentence with the path. A write error only changes that text."""
+    if not _is_requested():
+        return ""
     file = cache_file(key)
     document = {"schema": SCHEMA, "key": key, "budget": budget, "step_ns": step_ns, "answer": asdict(result)}
     try:

@@ -114,7 +114,7 @@ def without_caps(text: str) -> str:
 
 
 def format_caps(caps: Arguments) -> str:
-    """Formats the caps with all digits, or returns "" if that is too long. The cache file always has them.
+    """Formats the caps with all digits, or returns "" if that is too long.
 
     They must not be rounded, because a cap that is rounded up closes its bucket one tensor later.
     """

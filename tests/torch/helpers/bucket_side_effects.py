@@ -265,6 +265,10 @@ def remembered():
     outcome["damaged"] = again(model)
     with mock.patch.dict(os.environ, MERGEWISE_CACHE=f"{__file__}/folder"):
         outcome["nowhere"] = again(model)
+    with mock.patch.dict(os.environ, XDG_CACHE_HOME=os.environ["MERGEWISE_CACHE"]):
+        del os.environ["MERGEWISE_CACHE"]
+        again(model)
+        outcome["not asked"] = again(model)
     return outcome
 
 
