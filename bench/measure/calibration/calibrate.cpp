@@ -63,22 +63,6 @@ MeasuredCosts calibrate_all_to_all(ControlPlane& control, Device& device,
   return detail::Calibrator(control, settings, device, *stream, operation).run();
 }
 
-// Averages vectors of doubles over the ranks that have one.
-std::string elementwise_mean(const std::vector<std::string>& all) {
-  std::vector<double> sum;
-  double ranks = 0;
-  for (const std::string& bytes : all) {
-    const auto values = from_bytes<double>(bytes);
-    if (values.empty()) continue;
-    sum.resize(values.size(), 0.0);
-    for (std::size_t i = 0; i < values.size(); ++i) sum[i] += values[i];
-    ranks += 1;
-  }
-  MERGEWISE_CHECK(ranks > 0, "somebody measured");
-  for (double& value : sum) value /= ranks;
-  return to_bytes(sum);
-}
-
 }  // namespace
 
 const std::vector<std::string>& cost_variant_names() {

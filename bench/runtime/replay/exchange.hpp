@@ -3,6 +3,7 @@
 // CPU architecture.
 #pragma once
 
+#include "bench/core/error.hpp"
 #include "bench/distributed/control/control_plane.hpp"
 
 #include <algorithm>
@@ -37,6 +38,22 @@ requires std::is_trivially_copyable_v<T>
     for (std::size_t i = 0; i < values.size(); ++i) largest[i] = std::max(largest[i], values[i]);
   }
   return to_bytes(largest);
+}
+
+/// Averages vectors of doubles over the ranks that have one, of which there must be at least one.
+[[nodiscard]] inline std::string elementwise_mean(const std::vector<std::string>& all) {
+  std::vector<double> sum;
+  double ranks = 0;
+  for (const std::string& bytes : all) {
+    const auto values = from_bytes<double>(bytes);
+    if (values.empty()) continue;
+    sum.resize(values.size(), 0.0);
+    for (std::size_t i = 0; i < values.size(); ++i) sum[i] += values[i];
+    ranks += 1;
+  }
+  MERGEWISE_CHECK(ranks > 0, "somebody measured");
+  for (double& value : sum) value /= ranks;
+  return to_bytes(sum);
 }
 
 /// Returns rank 0's value on every rank, so that all base their decisions on the same value. All
