@@ -211,7 +211,9 @@ def _pinned_banner(result: Result) -> list[Banner]:
         for key, profile in result.profiles.items()
     )
     text = "Its costs are pinned, so a busy machine cannot change the plans. The step times were measured."
-    return [Banner("caution", "Plans come from a stored profile.", text)] if pinned and not result.simulated else []
+    # The section on costs always says so. Only a reader who must doubt the times needs it at the top.
+    is_doubted = any(case.distrust for case in result.cases)
+    return [Banner("caution", "Plans come from a stored profile.", text)] if pinned and is_doubted else []
 
 
 def _excess_banners(result: Result) -> list[Banner]:
