@@ -7,6 +7,7 @@
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/strategies/ddp.hpp"
+#include "bench/strategies/fsdp.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/horovod.hpp"
 #include "bench/strategies/registry.hpp"
@@ -94,6 +95,15 @@ ChoiceConfig with_nccl_defaults(ChoiceConfig strategy) {
 
 void use_nccl_defaults(std::vector<ChoiceConfig>& strategies) {
   for (ChoiceConfig& strategy : strategies) strategy = with_nccl_defaults(std::move(strategy));
+}
+
+ChoiceConfig with_replay_options(ChoiceConfig strategy) {
+  if (as_id(strategy.id) != Fsdp().id()) return strategy;
+  const Options needed = fsdp_replay_options();
+  for (const auto& [name, value] : needed.values()) {
+    if (!strategy.options.contains(name)) strategy.options.set(name, value);
+  }
+  return strategy;
 }
 
 ChoiceConfig with_unused_parameters(ChoiceConfig strategy) {

@@ -35,6 +35,9 @@ struct ProfileCases {
 [[nodiscard]] ChoiceConfig with_nccl_defaults(ChoiceConfig strategy);
 void use_nccl_defaults(std::vector<ChoiceConfig>& strategies);
 
+/// Gives `fsdp` the options that a replay needs, except for those that the user has set.
+[[nodiscard]] ChoiceConfig with_replay_options(ChoiceConfig strategy);
+
 /// Gives `ddp` find_unused_parameters for a model that needs it, unless the user has set the
 /// option.
 [[nodiscard]] ChoiceConfig with_unused_parameters(ChoiceConfig strategy);

@@ -156,6 +156,10 @@ std::optional<int> shard_ranks_of(const Options& given) {
   return static_cast<int>(complete.integer(kShardRanks));
 }
 
+Options fsdp_replay_options() {
+  return Options({{kReshard, "false"}, {kPrefetch, "all"}, {kScatterBuffers, "all"}});
+}
+
 MergePlan fsdp_plan(const TimeModel& model, const Sharding& sharding) {
   return plan_of_job(model, sharding).plan;
 }
@@ -174,7 +178,7 @@ Options Fsdp::do_recorded(const Options& given) const {
 
 std::string Fsdp::do_replay_obstacle(const Options& given, const TimeModel* model) const {
   const Options complete = resolve(options(), given);
-  const Options needed({{kReshard, "false"}, {kPrefetch, "all"}, {kScatterBuffers, "all"}});
+  const Options needed = fsdp_replay_options();
   std::vector<std::string> missing;
   for (const OptionSpec& spec : do_options()) {
     const OptionValue wanted =

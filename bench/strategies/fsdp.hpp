@@ -15,6 +15,9 @@ namespace mergewise {
 /// invalid options.
 [[nodiscard]] std::optional<int> shard_ranks_of(const Options& given);
 
+/// Returns the options in which the one schedule that a replay can follow differs from FSDP2's.
+[[nodiscard]] Options fsdp_replay_options();
+
 /// Returns the plan of this job. Throws UnsupportedError if the model lacks one of its costs.
 [[nodiscard]] MergePlan fsdp_plan(const TimeModel& model, const Sharding& sharding);
 

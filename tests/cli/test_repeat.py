@@ -91,7 +91,7 @@ def test_what_would_be_another_run_is_refused(program, make_config):
         (["--ranks", 3], "measured on 2 ranks"),
         (["--compressor", "topk"], "as it was measured"),
         (["--strategy", "dear"], "no cost of"),
-        (["--strategy", "fsdp"], "cannot be replayed"),
+        (["--strategy", "bytescheduler"], "cannot be replayed"),
     ]:
         assert why in refusal(program, "launch-1/result.json", *flags)
     case = first["cases"][0]

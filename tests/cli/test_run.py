@@ -70,6 +70,18 @@ def test_only_collectives_that_a_strategy_sends_with_are_calibrated(program, mak
     assert [calibration["collective"] for calibration in result_of(out)["calibrations"]] == ["all_reduce"]
 
 
+def test_fsdp_is_measured_with_the_options_that_a_replay_needs_and_says_so(program, make_config, tmp_path):
+    config = make_config(strategies=["single", "fsdp"], iterations={"block": 1, "max": 1})
+    done = program.run("run", config, "--out", tmp_path / "out", COLUMNS="400")
+    assert done.returncode == 0, done.stderr
+    case = result_of(tmp_path / "out")["cases"][1]
+    needed = {"reshard_after_forward": "false", "prefetch": "all", "reduce_scatter_buffers": "all"}
+    assert case["verified"] and case["options"] == needed
+    assert "cannot follow the default schedule of fsdp" in done.stderr and "are not its default" in done.stdout
+    refused = program.run("run", config, "--option", "reshard_after_forward=true", "--dry-run")
+    assert refused.returncode == 2 and "needs reshard_after_forward=false:" in " ".join(refused.stderr.split())
+
+
 def test_a_strategy_that_is_simulated_only_is_refused_before_anything_starts(program, make_config, tmp_path):
     done = program.run("run", make_config(strategies=["single", "bytescheduler"]), "--out", tmp_path / "out")
     assert done.returncode == 2

@@ -11,9 +11,10 @@
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/config/resolve_config.hpp"
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/device_kind.hpp"
-#include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/default_batch.hpp"
+#include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/loaders/vocabulary.hpp"
@@ -27,6 +28,21 @@
 
 namespace mergewise {
 namespace {
+
+// The request names these options, so the rows and a repeated run have them as if they were typed.
+void use_replay_options(std::vector<ChoiceConfig>& strategies, std::vector<std::string>& notes) {
+  for (const ChoiceConfig& given : std::exchange(strategies, {})) {
+    const ChoiceConfig replayed = with_replay_options(given);
+    if (replayed != given) {
+      add_if_new(notes,
+                 fmt::format(
+                     "a run cannot follow the default schedule of {}, so it measures the one "
+                     "without stalls (docs/sharding.md): `mergewise simulate` predicts the default",
+                     given.id));
+    }
+    add_if_new(strategies, replayed);
+  }
+}
 
 StrategySelection selection_of(const RunArguments& arguments) {
   return {arguments.strategies, arguments.options, arguments.caps, arguments.own.parsed()};
@@ -51,8 +67,9 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
                     "--bucket-cap-mb and a list of --ranks, or run its config",
                     file.string()));
   }
-  add_strategies(stored, strategies_named(selection_of(arguments).built_in_names(), vocabulary()),
-                 names_all(arguments.strategies));
+  auto added = strategies_named(selection_of(arguments).built_in_names(), vocabulary());
+  use_replay_options(added, stored.notes);
+  add_strategies(stored, added, names_all(arguments.strategies));
   RunSource source{.request = request_to_repeat(stored.config), .notes = stored.notes};
   source.owner = owner_of_stored(stored.config.name);
   source.stored = std::move(stored);
@@ -148,6 +165,9 @@ void choose_strategies(const RunArguments& arguments, RunSource& source) {
   if (source.stored) selection.names.clear();  // They were added to the result's.
   if (selection.narrows()) request.all_strategies = names_all(selection.names);
   select_strategies(selection, vocabulary(), request.strategies, request.strategies_by_compressor);
+  use_replay_options(request.strategies, source.notes);
+  for (auto& [compressor, strategies] : request.strategies_by_compressor)
+    use_replay_options(strategies, source.notes);
   std::ranges::move(notes_on_options(arguments.options), std::back_inserter(source.notes));
 }
 

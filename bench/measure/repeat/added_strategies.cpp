@@ -25,7 +25,7 @@ void add_to_set(StoredSet& set, const ChoiceConfig& strategy, const std::optiona
   added.within_optimal = planner->within_optimal(added.options);
   const auto stored = std::ranges::find_if(set.plans, [&](const ReadyPlan& plan) {
     return plan.strategy == strategy.id &&
-           (plan.named_options ? *plan.named_options == Options()
+           (plan.named_options ? *plan.named_options == strategy.options
                                : plan.options == planner->recorded(choice.options));
   });
   if (stored != set.plans.end() && !stored->plan.groups.empty()) return;
@@ -69,7 +69,7 @@ void add_strategies(StoredRun& run, const std::vector<ChoiceConfig>& strategies,
                                   run.config.source.string(), why));
   };
   for (const ChoiceConfig& strategy : strategies) {
-    if (!make_strategy(strategy.id)->replayable())
+    if (!make_strategy(strategy.id)->replay_obstacle(strategy.options).empty())
       throw refusal(strategy,
                     "its plans cannot be replayed, so predict them with `mergewise simulate`");
     if (const auto collective = missing_cost(run, strategy)) {
