@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 3.25)
-project(mergewise VERSION 0.1.0 LANGUAGES CXX
+set(version_file python/mergewise_export/__init__.py)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${version_file})
+file(STRINGS ${version_file} version REGEX "^__version__ = ")
+string(REGEX MATCH "[0-9.]+" version "${version}")
+project(mergewise VERSION ${version} LANGUAGES CXX
         DESCRIPTION "Benchmark suite for gradient bucketing and compression in data-parallel training")
 
 option(MERGEWISE_TESTS "Build the tests" ON)
@@ -88,7 +92,8 @@ add_subdirectory(bench/tools/traces/steps)
 add_subdirectory(bench/tools/traces/run)
 add_subdirectory(bench/tools/traces/fsdp)
 add_subdirectory(bench/tools/traces/diagnosis)
-if(benchmark_FOUND AND MERGEWISE_STEPS)
+# Conda's Google Benchmark is a shared library that needs a newer libstdc++ than a portable wheel may.
+if(benchmark_FOUND AND MERGEWISE_STEPS AND NOT mergewise_portable)
   add_subdirectory(bench/steps)
 endif()
 add_subdirectory(bench/cli)

@@ -20,7 +20,7 @@ dependencies:
   - fmt=9.1
   - nlohmann_json=3.11
   - yaml-cpp-static=0.8
-  # Google Benchmark is for mergewise_steps, which a build with CMake includes.
+  # Google Benchmark is for mergewise_steps.
   - benchmark
   - libhwloc=2.*=default*
   - openblas=*=pthreads*

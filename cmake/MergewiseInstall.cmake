@@ -54,6 +54,6 @@ install(FILES ${PROJECT_BINARY_DIR}/generated/bench/core/version.hpp DESTINATION
 
 set(package lib/cmake/mergewise)
 install(EXPORT mergewise NAMESPACE mergewise:: FILE mergewise-targets.cmake DESTINATION ${package} COMPONENT library)
-write_basic_package_version_file(mergewise-config-version.cmake COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file(mergewise-config-version.cmake COMPATIBILITY SameMajorVersion)
 install(FILES cmake/mergewise-config.cmake ${PROJECT_BINARY_DIR}/mergewise-config-version.cmake
         DESTINATION ${package} COMPONENT library)

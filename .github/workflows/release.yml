@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# On a tag such as v0.1.0: runs ci.yml, builds the portable wheel, tests it, and attaches it to a draft release. It also
+# On a tag such as v1.2.3: runs ci.yml, builds the portable wheel, tests it, and attaches it to a draft release. It also
 # publishes the wheel to PyPI if the repository is set up for that (CONTRIBUTING.md).
 name: release
 on:
@@ -26,8 +26,8 @@ jobs:
       - name: The tag is the version
         if: github.ref_type == 'tag'
         run: |
-          version=$(sed -n 's/^version = "\(.*\)"$/\1/p' pyproject.toml)
-          [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "pyproject.toml has version $version: tag v$version"; exit 1; }
+          version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' python/mergewise_export/__init__.py)
+          [ "$GITHUB_REF_NAME" = "v$version" ] || { echo "the code has version $version: tag v$version"; exit 1; }
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       - run: ci/wheel.sh --portable out/wheel
       - name: The self-test and the demo on Rocky Linux 8

@@ -52,6 +52,8 @@ mergewise_library(cli
           mergewise::recommend mergewise::diagnose mergewise::traces_diagnosis mergewise::traces_reader
   PRIVATE fmt::fmt CLI11::CLI11)
 
+add_custom_target(installed_programs)
+
 # mergewise_add_program(TARGET NAME MAIN [LIBRARY...]): links the program NAME twice, as TARGET_program and as
 # TARGET_installed, because the installed one must not contain the checkout's path.
 function(mergewise_add_program target name main)
@@ -59,6 +61,7 @@ function(mergewise_add_program target name main)
   add_executable(${target}_installed ${main} ../loaders/source_directory.cpp)
   set_target_properties(${target}_installed PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   target_compile_definitions(${target}_installed PRIVATE MERGEWISE_SOURCE_DIRECTORY="")
+  add_dependencies(installed_programs ${target}_installed)
   foreach(program ${target}_program ${target}_installed)
     set_target_properties(${program} PROPERTIES OUTPUT_NAME ${name})
     target_link_libraries(${program} PRIVATE ${ARGN} mergewise::cli)

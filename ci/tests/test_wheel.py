@@ -234,6 +234,11 @@ def test_it_has_the_commands_and_its_own_configs(environment: Path) -> None:
     assert subprocess.run([environment / "bin/mergewise", "run", "nothing"], check=False).returncode == 2
 
 
+def test_it_has_the_program_for_google_benchmark(environment: Path) -> None:
+    listed = output_of(environment / "bin/mergewise_steps", "papers", "--benchmark_list_tests")
+    assert "step/resnet50/mg_wfbp/" in listed
+
+
 def test_the_libraries_come_along(environment: Path) -> None:
     (package,) = environment.glob("lib/*/site-packages/mergewise")
     needed = output_of("ldd", package / "bin/mergewise")

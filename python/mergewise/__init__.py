@@ -17,6 +17,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from mergewise_export import __version__
+
 from mergewise._binary import main as main
 
 if TYPE_CHECKING:
@@ -34,7 +36,6 @@ if TYPE_CHECKING:
         tune,
     )
 
-__version__ = "0.1.0"
 __all__ = [
     "BucketError",
     "CompressionError",

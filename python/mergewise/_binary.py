@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Starts the `mergewise` binary, which the wheel installs in bin/ next to this file."""
+"""Starts the programs that the wheel installs in bin/ next to this file."""
 
 import os
 import signal
 import sys
 from pathlib import Path
 
+PROGRAMS = Path(__file__).parent / "bin"
+
 
 def main() -> int:
-    """Replaces this process by the binary, so that signals and exit codes pass through unchanged."""
-    program = Path(__file__).parent / "bin/mergewise"
+    program = PROGRAMS / "mergewise"
     if not program.exists():
         from mergewise_torch.binary import find_binary
 
@@ -18,6 +19,23 @@ def main() -> int:
         if not (found := find_binary()):
             return run_python_command(sys.argv[1:])
         program = Path(found)
+    return _become(program)
+
+
+def steps() -> int:
+    program = PROGRAMS / "mergewise_steps"
+    if not program.exists():
+        print(
+            "mergewise_steps: this installation was built without Google Benchmark: build the program in a clone "
+            "with `ci/build.sh release mergewise`, and start build/release/bin/mergewise_steps",
+            file=sys.stderr,
+        )
+        return 2
+    return _become(program)
+
+
+def _become(program: Path) -> int:
+    """Replaces this process by the program, so that signals and exit codes pass through unchanged."""
     # Python ignores these signals, and the binary would inherit that.
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)

@@ -5,4 +5,5 @@ Needs Python 3.8 and torch 1.10 or later and nothing else, so that it runs in an
 environment. torch is imported only where a model is.
 """
 
-__version__ = "0.1.0"
+# CMake, pip and the other packages read the release's number here, because users may copy this package alone.
+__version__ = "0.2.0"
