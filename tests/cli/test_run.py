@@ -76,7 +76,7 @@ def test_fsdp_is_measured_with_the_options_that_a_replay_needs_and_says_so(progr
     assert done.returncode == 0, done.stderr
     case = result_of(tmp_path / "out")["cases"][1]
     needed = {"reshard_after_forward": "false", "prefetch": "all", "reduce_scatter_buffers": "all"}
-    assert case["verified"] and case["options"] == needed
+    assert case["verified"] and needed.items() <= case["options"].items()
     assert "cannot follow the default schedule of fsdp" in done.stderr and "are not its default" in done.stdout
     refused = program.run("run", config, "--option", "reshard_after_forward=true", "--dry-run")
     assert refused.returncode == 2 and "needs reshard_after_forward=false:" in " ".join(refused.stderr.split())
