@@ -106,7 +106,7 @@ def test_the_plan_of_fsdp_lists_what_is_sent(program):
 @pytest.mark.parametrize(
     ("strategy", "why"),
     [
-        ("fsdp", "needs reshard_after_forward=false, prefetch=all and reduce_scatter_buffers=all"),
+        ({"fsdp": {"reshard_after_forward": True}}, "needs reshard_after_forward=false"),
         ({"fsdp": {**NEVER_WAITING, "shard_ranks": 1}}, "needs shard_ranks=all"),
         ({"fsdp": {**NEVER_WAITING, "reduce_dtype": "bf16"}}, "needs reduce_dtype=auto"),
         ({"megatron": {"param_dtype": "bf16"}}, "only with distributed_optimizer=true"),
