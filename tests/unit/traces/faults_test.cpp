@@ -52,6 +52,11 @@ TEST_F(TorchTraceFaults, AFileThatIsNoTrace) {
               HasSubstr("no events"));
 }
 
+TEST_F(TorchTraceFaults, AnObjectAmongTheShapesIsNoShape) {
+  EXPECT_THAT(refusal(R"({"traceEvents": [{"args": {"Input Dims": [{"a": 3}]}}]})"),
+              HasSubstr("no events"));
+}
+
 TEST_F(TorchTraceFaults, AFileThatWasCutOff) {
   trace_.iteration(0, 5);
   const std::string text = trace_.text();

@@ -16,6 +16,7 @@
 #include <cmath>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
@@ -145,12 +146,16 @@ class TraceReader {
       events_depth_ = depth_;
       parsed_.found_events = true;
     }
-    if (list && lists_in(Field::kShapes) == 2) {
-      ++event_.shape_count;
-      rank_at_ = event_.shapes.size();
-      add_to_shapes(0);
-    }
+    if (lists_in(Field::kShapes) == 2) open_shape(list);
     return true;
+  }
+
+  void open_shape(bool list) {
+    rank_at_.reset();
+    if (!list) return;
+    ++event_.shape_count;
+    rank_at_ = event_.shapes.size();
+    add_to_shapes(0);
   }
 
   void add_to_shapes(std::int64_t number) {
@@ -175,7 +180,8 @@ class TraceReader {
   std::string second_key_;
   Field event_key_ = Field::kNone;
   Field argument_key_ = Field::kNone;
-  std::size_t rank_at_ = 0;
+  std::optional<std::size_t>
+      rank_at_;  // in event_.shapes; empty inside an object, which is no shape
 };
 
 bool TraceReader::key(std::string& text) {
@@ -231,8 +237,8 @@ bool TraceReader::number(double value, std::int64_t integer) {
     if (argument_key_ == Field::kBytes) event_.bytes = value;
     if (argument_key_ == Field::kElements) event_.elements = value;
     if (argument_key_ == Field::kGroupSize) event_.group_size = integer;
-  } else if (lists_in(Field::kShapes) == 2) {
-    ++event_.shapes[rank_at_];
+  } else if (lists_in(Field::kShapes) == 2 && rank_at_) {
+    ++event_.shapes[*rank_at_];
     add_to_shapes(integer);
   } else if (lists_in(Field::kShapes) == 3) {
     if (event_.elements == 0) event_.elements = value;
