@@ -91,5 +91,6 @@ def test_a_sweep_keeps_the_settings_that_an_old_nccl_has(machine: Any) -> None:
 
 
 def test_mixed_precision_is_fp16_on_a_v100(machine: Any, v100: dict[str, str]) -> None:
-    said = machine.run(compute=GEMM | {"precision": "mixed"}, link={"a_us": 20, "gbps": 400, "ranks": 8}, **v100)
-    assert "real GEMMs in fp16" in said and machine.result()["cases"][0]["compute"]["precision"] == "fp16"
+    machine.run(compute=GEMM | {"precision": "mixed"}, link={"a_us": 20, "gbps": 400, "ranks": 8}, **v100)
+    assert machine.result()["cases"][0]["compute"]["precision"] == "fp16"
+    assert machine.verified() == {("wfbp", "none")}
