@@ -49,7 +49,7 @@ RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
   RunConfig config =
       run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
   config.compute.accelerator = stored.at("compute").at("accelerator");
-  if (has_clusters) config.networks.value().clusters = stored.at("link").at("clusters");
+  if (has_clusters) stored.at("link").at("clusters").get_to(config.networks.value().clusters);
   config.strategies = stored_choices(stored.at("strategies"));
   const json pairs = stored.value("strategies_by_compressor", json::object());
   for (const auto& [id, list] : pairs.items())
