@@ -15,13 +15,13 @@ redirect them, or the level WARNING to silence them.
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING
-
-from mergewise_export import __version__
 
 from mergewise._binary import main as main
 
 if TYPE_CHECKING:
+    from mergewise_export import __version__
     from mergewise_torch import (
         BucketError,
         CompressionError,
@@ -57,9 +57,7 @@ if not TYPE_CHECKING:  # A type checker that saw this function would accept ever
         # Every rank of the `mergewise` command starts here, and needs none of these names.
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        import mergewise_torch
-
-        return getattr(mergewise_torch, name)
+        return getattr(import_module("mergewise_export" if name == "__version__" else "mergewise_torch"), name)
 
 
 def __dir__() -> list[str]:
