@@ -78,6 +78,8 @@ def main(arguments=None):
         if is_short and {"--format", "--json"} & {word.partition("=")[0] for word in arguments} and not (
                 {"--help", "-h"} & set(arguments)):
             return _printed_by_binary(arguments)
+        if is_short and (forms := {"--markdown", "--csv"} & set(arguments)):
+            raise ResultError(f"there is no option {min(forms)} here: write `--format {min(forms)[2:]}`")
         if is_short:
             arguments = ["html", f"--output={_BESIDE_THE_RESULT}", *arguments]
         options = parser.parse(arguments)

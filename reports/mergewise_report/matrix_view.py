@@ -139,7 +139,7 @@ def _has_sharded_plan(section: Section) -> bool:
 def line_tag(case: Case, needs: Needs) -> str:
     """Says what a strategy's name leaves out. `needs` is the most that its plans in the table need."""
     tags = (
-        "tuned" * bool(case.row.tuned),
+        "tuned" * (bool(case.row.tuned) and case.strategy != "tuned"),
         "further options" * bool(case.row.switches_text),
         case.needs_remark(needs),
     )

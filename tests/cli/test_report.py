@@ -45,6 +45,11 @@ def test_it_can_be_left_out(program, tmp_path, flags, setting):
     assert list(tmp_path.rglob("*.html")) == []
 
 
+def test_the_flag_of_compare_for_markdown_gets_the_one_of_report(program, tmp_path):
+    done = program.run("report", tmp_path, "--markdown", MERGEWISE_REPORT="")
+    assert done.returncode == 2 and "write `--format markdown`" in done.stderr
+
+
 def test_an_older_report_goes_with_its_result(program, tmp_path):
     program.run("simulate", "a", "--out", "o")
     (tmp_path / "o/report.html").write_text("of a")
