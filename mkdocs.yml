@@ -82,6 +82,6 @@ nav:
       - reference/environment.md
       - reference/clusters.md
       - reference/tracking.md
+      - reference/published-data.md
       - reference/python.md
       - reference/glossary.md
-      - reference/upgrading.md

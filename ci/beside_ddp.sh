@@ -6,7 +6,8 @@
 # Usage: ci/beside_ddp.sh [TRACE [OPTION...]]
 #
 # TRACE has a model's layer times (default: traces/googlenet_k80.json of the published measurements, see
-# docs/papers.md). OPTIONs are those of bench/tools/experiments/beside_ddp.py. HOSTS (4 8) and SLOWDOWNS (1 3) make the rows.
+# docs/reference/published-data.md).
+# OPTIONs are those of bench/tools/experiments/beside_ddp.py. HOSTS (4 8) and SLOWDOWNS (1 3) make the rows.
 # With TUNE=1 it compares only the default and tune(), and reports the search's overhead; about 3 minutes a row.
 # Each row's files stay in OUT (out/beside_ddp), in a directory of this run.
 set -euo pipefail

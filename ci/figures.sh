@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures the published figures on this machine, and rewrites the README's pictures, the sample report, and the generated
+# Measures the published figures on this machine, and rewrites the manual's pictures, the sample reports, and the generated
 # parts of README.md and of the manual. Rejects a disturbed run with exit code 3 and then changes no page.
 # Usage: ci/figures.sh [--demo DIR] [--busy] [--no-build] [STEP...]
 # The steps are demo, papers_real, papers_ranking (the config papers), standard, standard_compressed, real_gemms,

@@ -5,7 +5,7 @@
 # Sending the gradients takes 1.5 times as long as the backward pass. Better buckets overlap more of that time, and
 # compression removes most of it.
 name: demo
-description: "A first look: one model on two local ranks, in about two minutes."
+description: "A first look: one model on two local ranks, in about a minute."
 
 # The profile pins the costs, so a busy machine makes the same plans as an idle one. The times are still measured.
 # It has the layer times of a V100 in fp32 at batch 96, and the costs of the link below. Those of the compressors are

@@ -101,7 +101,8 @@ std::optional<std::filesystem::path> PaperInputs::find(const std::string& file,
                                                        Reproduction& paper) const {
   if (!reference) {
     paper.not_run.push_back(
-        fmt::format("{}: needs {}, which is not part of Mergewise: create it as docs/papers.md "
+        fmt::format("{}: needs {}, which is not part of Mergewise: create it as "
+                    "docs/reference/published-data.md "
                     "describes, and give its directory with --reference or MERGEWISE_REFERENCE",
                     part, file));
     return std::nullopt;
@@ -109,8 +110,9 @@ std::optional<std::filesystem::path> PaperInputs::find(const std::string& file,
   const std::filesystem::path path = *reference / file;
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(path, ignored)) {
-    paper.not_run.push_back(fmt::format(
-        "{}: {} is not there: create it as docs/papers.md describes", part, path.string()));
+    paper.not_run.push_back(
+        fmt::format("{}: {} is not there: create it as docs/reference/published-data.md describes",
+                    part, path.string()));
     return std::nullopt;
   }
   return path;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the sample report from a result of the demo."""
+"""Makes the sample reports, which name neither this machine nor its directories."""
 
 import json
 import re
@@ -20,10 +20,14 @@ def without_this_machine(result: Json) -> Json:
     return dict(json.loads(text.replace(json.dumps(result["environment"]["host"]["name"]), '"localhost"')))
 
 
+def report_of(directory: Path, shown_as: str) -> str:
+    """Returns the page of the result or the launches in this directory."""
+    output_of(sys.executable, "-m", "mergewise_report", directory)
+    page = (directory / "report.html").read_text(encoding="utf-8").replace(str(directory), shown_as)
+    return re.sub(r"(?m)[ \t]+$", "", page).rstrip() + "\n"
+
+
 def sample_report(result: Json) -> str:
     with tempfile.TemporaryDirectory() as directory:
-        file = Path(directory, "result.json")
-        file.write_text(json.dumps(without_this_machine(result)))
-        output_of(sys.executable, "-m", "mergewise_report", file)
-        page = file.with_name("report.html").read_text(encoding="utf-8").replace(directory, "out/demo")
-    return re.sub(r"(?m)[ \t]+$", "", page).rstrip() + "\n"
+        Path(directory, "result.json").write_text(json.dumps(without_this_machine(result)))
+        return report_of(Path(directory), "out/demo")

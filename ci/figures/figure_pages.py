@@ -62,10 +62,8 @@ def write(out: Path, root: Path) -> None:
             machine = machine_line(records[step])
             is_usual = set(machine.replace(units.NBSP, " ").split(", ")) <= set(usual.split(", "))
             results[name] = make(records[step]) + ("" if is_usual or name in PREDICTED_PARTS else f"\n\n{machine}")
-    tutorial = _tutorial(root / "docs/tutorial.md", records)
     pages = {
-        "docs/tutorial.md": tutorial,
-        "README.md": _filled(root / "README.md", {"demo": _demo_lines(tutorial)}),
+        "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
         "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)}),
     }
     if "standard_compressed" in records:
@@ -84,6 +82,8 @@ def write(out: Path, root: Path) -> None:
             text = pages.get(comparison.page) or (root / comparison.page).read_text(encoding="utf-8")
             pages[comparison.page] = _with_blocks(text, {comparison.part: ranking}, comparison.page)
             papers_ranking.store(comparison, launches, root)
+            if comparison is papers_ranking.REAL:
+                pages[papers_ranking.SAMPLE_REPORT] = papers_ranking.sample_report(comparison, PROGRAM, launches)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")
@@ -129,13 +129,6 @@ def _tutorial(page: Path, records: Json) -> str:
     if "tutorial" in records and (missing := {step.command for step in steps_of(text)} - {DEMO, *outputs}):
         raise RunRejected(f"the tutorial's command {min(missing)!r} was not run: repeat the step `tutorial`")
     return with_outputs(text, outputs)
-
-
-def _demo_lines(tutorial: str) -> str:
-    """Returns the README's excerpt of the demo's output, which is the first output of the tutorial."""
-    printed = tutorial.partition("```text\n")[2].partition("```")[0]
-    shown = re.findall(r"(?m)^(?:strategy|deferred_gather|mg_wfbp|ddp|wfbp)  .*", printed)
-    return "\n".join(["```text", *(re.sub(r" +\[\d\]$", "", line) for line in shown), "```"])
 
 
 def _filled(page: Path, blocks: dict[str, str]) -> str:

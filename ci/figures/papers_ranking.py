@@ -4,15 +4,17 @@
 import gzip
 import json
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from statistics import median
 from typing import NamedTuple
 
 import launches
-from demo_files import without_this_machine
+from demo_files import report_of, without_this_machine
 from figure_runs import PROGRAM, Json, RunRejected, output_of
 from markdown_text import table, wrapped
 from mergewise_report import units
+from mergewise_report.rows import slowdown_remark
 
 
 class Comparison(NamedTuple):
@@ -32,14 +34,14 @@ REAL = Comparison(
     step="papers_real",
     page="README.md",
     part="papers_real",
-    compressors={"none": "No compression", "topk": "Top-k, 1 %"},
+    compressors={"none": "Uncompressed", "topk": "Top-k of 1 %"},
 )
 WAITING = Comparison(
     config="papers",
     step="papers_ranking",
     page="docs/papers.md",
     part="papers ranking",
-    compressors={"none": "No compression", "topk": "Top-k, 0.1 %", "dgc": "DGC, 1 %"},
+    compressors={"none": "Uncompressed", "topk": "Top-k of 0.1 %", "dgc": "DGC of 1 %"},
 )
 COMPARISONS = (REAL, WAITING)
 MODELS = {
@@ -49,14 +51,16 @@ MODELS = {
     "bert_base": "BERT-base",
 }
 STRATEGIES = {
-    "ddp": "DDP's default",
-    "wfbp": "one bucket per tensor",
-    "single": "one bucket for all",
-    "mg_wfbp": "**MG-WFBP**",
-    "omgs": "**OMGS-SGD**",
-    "mergecomp": "**MergeComp**",
-    "optimal": "best predicted buckets",
+    "mg_wfbp": "MG-WFBP",
+    "omgs": "OMGS-SGD",
+    "mergecomp": "MergeComp",
+    "tuned": "DDP, tuned",
+    "robust": "our `robust`",
+    "optimal": "our `optimal`",
+    "wfbp": "bucket per tensor",
+    "single": "one bucket",
 }
+SAMPLE_REPORT = "docs/sample-ranking.html"
 
 
 def measure(comparison: Comparison, out: Path, record: Json) -> None:
@@ -90,60 +94,90 @@ def stored_launches(comparison: Comparison, root: Path) -> list[Json]:
     return [json.loads(gzip.decompress(file.read_bytes())) for file in files]
 
 
-def _pooled_verdict(program: Path, results: list[Json]) -> Json:
+@contextmanager
+def _ranked(program: Path, results: list[Json]) -> Iterator[tuple[Path, Json]]:
+    """Yields a directory of the launches, and what `rank` concludes from them."""
     with tempfile.TemporaryDirectory() as directory:
         for number, result in enumerate(results, 1):
             launch = Path(directory, f"launch-{number}")
             launch.mkdir()
             (launch / "result.json").write_text(json.dumps(result))
-        return dict(json.loads(output_of(program, "rank", directory, "--json", "--no-report"))["verdict"])
+        yield Path(directory), json.loads(output_of(program, "rank", directory, "--json", "--no-report"))["verdict"]
 
 
-def _model_of(case: Json) -> str:
-    return str(case["workload"]["name"].split()[0])
+def pooled_verdict(program: Path, results: list[Json]) -> Json:
+    with _ranked(program, results) as (_, verdict):
+        return verdict
 
 
-def _ratios(results: list[Json]) -> list[str]:
-    """Returns the cells with the ratio of each model's uncompressed job."""
-    dense = [case for result in results for case in result["cases"] if case["compressor"] == "none"]
-    ratios = (median(case["workload"]["comm_ratio"] for case in dense if _model_of(case) == model) for model in MODELS)
-    return [f"*{ratio:.1f}*" for ratio in ratios]
+def sample_report(comparison: Comparison, program: Path, results: list[Json]) -> str:
+    with _ranked(program, results) as (directory, _):
+        return report_of(directory, f"out/{comparison.config}")
 
 
-def _cells(ranking: Json, verdict: Json, cases: list[Json]) -> dict[str, str]:
-    """Returns a cell for each strategy of one job: DDP's step, or the change against it."""
-    rows = {cases[row["case"]]["strategy"]: row for row in ranking["rows"]}
-    cells = {}
-    for strategy, row in rows.items():
-        change = round(100 * (row["step_ns"] / rows["ddp"]["step_ns"] - 1))
-        step = f"{row['step_ns'] / 1e6:.0f} ms" if strategy == "ddp" else f"{change:+} %".replace("+0 ", "0 ")
-        cells[strategy] = f"{step} ({100 * verdict['rows'][row['case']]['hidden']:.0f} %)"
-    return cells
+def rows_by_model(verdict: Json, cases: list[Json], compressor: str) -> dict[str, dict[str, Json]]:
+    """Returns the rows of each model's ranking by strategy. Each also has the figures of its case."""
+    return {
+        cases[ranking["baseline"]]["workload"]["name"].split()[0]: {
+            cases[row["case"]]["strategy"]: verdict["rows"][row["case"]] | row for row in ranking["rows"]
+        }
+        for ranking in verdict["rankings"]
+        if ranking["compressor"].startswith(compressor)
+    }
+
+
+def _signed(change: float) -> str:
+    return f"{points:+}" if (points := round(100 * change)) else "0"
+
+
+def _hidden(row: Json) -> str:
+    slower = "\\*" if slowdown_remark(row["hidden"], row["compute_slowdown"]) else ""
+    return f"({100 * row['hidden']:.0f}{slower}{'?' if row['hidden_uncertain'] else ''})"
+
+
+def _change(row: Json) -> str:
+    change = row["change"]
+    mark = "**" if change["verdict"] in ("faster", "slower") else ""
+    return f"{mark}{_signed(change['value'])}{mark} [{_signed(change['low'])},{_signed(change['high'])}]"
 
 
 def steps_table(comparison: Comparison, program: Path, results: list[Json]) -> str:
-    """Pools the launches into a table of strategies by models, and says how much they differ."""
-    verdict, cases = _pooled_verdict(program, results), results[0]["cases"]
-    rows = [["", "*ratio*", *_ratios(results)]]
+    """Pools the launches into a table of strategies by models. The conditions of their links follow it."""
+    verdict, rows = pooled_verdict(program, results), []
     for compressor, title in comparison.compressors.items():
-        jobs = {
-            _model_of(cases[ranking["rows"][0]["case"]]): _cells(ranking, verdict, cases)
-            for ranking in verdict["rankings"]
-            if ranking["compressor"].startswith(compressor)
-        }
-        for strategy, name in STRATEGIES.items():
-            if strategy in jobs["resnet50"]:
-                rows.append([title if strategy == "ddp" else "", name, *(jobs[model][strategy] for model in MODELS)])
-    return table(["", "step (hidden)", *MODELS.values()], rows) + "\n\n" + wrapped(_spread(results))
+        by_model = rows_by_model(verdict, results[0]["cases"], compressor)
+        jobs = [by_model[model] for model in MODELS]
+        defaults = [job["ddp"] for job in jobs]
+        rows.append([f"**{title}:** DDP", *(f"{row['step_ns'] / 1e6:.0f} ms {_hidden(row)}" for row in defaults)])
+        rows += [
+            [name, *(f"{_change(job[strategy])} {_hidden(job[strategy])}" for job in jobs)]
+            for strategy, name in STRATEGIES.items()
+            if strategy in jobs[0]
+        ]
+        alone = (f"*{_signed(row['compute_alone_ns'] / row['step_ns'] - 1)}*" for row in defaults)
+        rows.append(["*no communication*", *alone])
+        has_own_ratios = comparison is WAITING and compressor == "none"
+        if has_own_ratios:
+            rows.append(["*ratio*", *(f"*{row['comm_ratio']:.1f}*" for row in defaults)])
+    text = table(["change [interval] (hidden), in %", *MODELS.values()], rows)
+    return f"{text}\n\n{wrapped(_conditions(verdict, results))}" if comparison is REAL else text
 
 
-def _spread(results: list[Json]) -> str:
-    by_case = list(zip(*(result["cases"] for result in results), strict=True))
-    steps = [[case["summary"]["median_ns"] for case in own] for own in by_case]
-    shares = [[case["breakdown"]["hidden_ns"] / case["breakdown"]["busy_ns"] for case in own] for own in by_case]
-    of_steps = max(max(own) / min(own) - 1 for own in steps)
-    of_shares = max(max(own) - min(own) for own in shares)
+def _conditions(verdict: Json, results: list[Json]) -> str:
+    cases = [case for result in results for case in result["cases"]]
+
+    def rates(compressor: str, per_gbit: int) -> str:
+        own = [per_gbit * case["workload"]["link_gbps"] for case in cases if case["compressor"].startswith(compressor)]
+        return f"{units.number(min(own), 2)} to {units.number(max(own), 2)}{units.NBSP}"
+
+    (batch,) = {case["workload"]["batch"] for case in cases}
+    latency_ms = max(case["collective_latency_ns"] for case in cases) / 1e6
+    ratios = [row["comm_ratio"] for row in verdict["rows"]]
+    slowdown = max(row["compute_slowdown"] for row in verdict["rows"] if row["hidden"])
     return (
-        f"Between the {len(results)} runs, a step time differs by at most {units.percent(of_steps)}, and a hidden "
-        f"share by at most {100 * of_shares:.0f} points."
+        f"The batch is {batch}. The link is slowed to {latency_ms:.1f}{units.NBSP}ms per collective, and to "
+        f"{rates('none', 1)}Gbit/s, or {rates('topk', 1000)}Mbit/s with top-k. Sending then takes {min(ratios):.1f} to "
+        f"{max(ratios):.1f} times as long as the backward pass. The same cores also do the sending, so compute is up "
+        f"to {100 * slowdown:.0f}{units.NBSP}% slower, and slower compute hides more (\\*). A `?` marks a share that is "
+        f"uncertain by over 5 points."
     )

@@ -94,22 +94,42 @@ def test_a_table_of_the_papers_follows_from_its_stored_launches(program, compari
     assert all(result["environment"]["processor"]["model"] in machine for result in stored)
 
 
-def test_the_readmes_conclusions_follow_from_its_table():
-    (rows,) = tables_in(generated("papers_real", "README.md"))
-    changes = [[number(row[model]) for model in papers_ranking.MODELS.values()] for row in rows[1:]]
-    _, wfbp, single, mg_wfbp, _, *compressed_baselines, omgs, mergecomp = changes
-    dense_net = list(papers_ranking.MODELS).index("densenet121")
+def test_the_readmes_conclusions_are_those_of_rank(program):
+    stored = papers_ranking.stored_launches(papers_ranking.REAL, ROOT)
+    verdict = papers_ranking.pooled_verdict(program.path, stored)
+    quoted = []
+    for compressor, paper in (("none", "mg_wfbp"), ("topk", "omgs")):
+        jobs = papers_ranking.rows_by_model(verdict, stored[0]["cases"], compressor)
+        dense_net = jobs.pop("densenet121")
+        assert dense_net[paper]["change"]["verdict"] == "faster"
+        assert dense_net[paper]["place"] == dense_net["tuned"]["place"]
+        assert {job[paper]["change"]["verdict"] for job in jobs.values()} == {"inconclusive"}
+        quoted.append(dense_net[paper]["change"])
+    dense, sparse = (
+        {row["label"]: row["change"] for row in score["rows"] if row["change"]}
+        for score in verdict["scores"]
+        if score["comm_ratio"] is None
+    )
+    assert sparse["mergecomp"]["verdict"] == "slower"
+    for changes in (dense, sparse):
+        assert [label for label, change in changes.items() if change["verdict"] == "faster"] == ["robust"]
+    quoted += [sparse["mergecomp"], dense["robust"], sparse["robust"]]
+    conclusions = re.search(r"rank` concludes:(.*?)\[The standard ranking", README)[1]
+    assert list(map(int, re.findall(r"(\d+) %", conclusions))) == [round(100 * abs(one["value"])) for one in quoted]
 
-    def elsewhere(own):
-        return own[:dense_net] + own[dense_net + 1 :]
 
-    assert all(own < min(others) for own, *others in zip(mg_wfbp, wfbp, single, strict=True))
-    assert all(own < min(0, *others) for own, *others in zip(omgs, mergecomp, *compressed_baselines, strict=True))
-    assert mergecomp[dense_net] < 0 < min(elsewhere(mergecomp))
-    quoted = [mg_wfbp[dense_net], max(map(abs, elsewhere(mg_wfbp))), max(omgs), min(omgs)]
-    quoted += [min(elsewhere(mergecomp)), max(mergecomp)]
-    conclusions = re.search(r"<!-- end --> (- \*\*.*?)\[The standard ranking", README)[1]
-    assert list(map(float, re.findall(r"(\d+)(?= %| to \d)", conclusions))) == list(map(abs, quoted))
+def test_without_slower_layers_mg_wfbp_is_predicted_to_beat_ddp_on_every_model(program, tmp_path):
+    file, quotients = tmp_path / "profile.json", {}
+    for result in papers_ranking.stored_launches(papers_ranking.REAL, ROOT):
+        for case in result["cases"]:
+            if (case["strategy"], case["compressor"]) == ("ddp", "none"):
+                file.write_text(json.dumps(result["profiles"][case["profile"]] | {"slowdown": 0}))
+                own, ddp = (
+                    program.json("plan", "--profile", file, "--strategy", name, "--json")["iteration_ns"]
+                    for name in ("mg_wfbp", "ddp")
+                )
+                quotients.setdefault(case["workload"]["name"], []).append(own / ddp)
+    assert len(quotients) == 4 and all(geometric_mean(own) < 1 for own in quotients.values())
 
 
 def test_the_conclusions_on_the_standard_rankings_follow_from_their_tables():
@@ -131,7 +151,16 @@ def test_the_readme_has_todays_prediction_for_mg_wfbp(program, tmp_path):
     (command,) = re.findall(r"mergewise (simulate standard [^`]*) ```", README)
     verdict = program.json(*command.split(), "--out", tmp_path, "--no-report", "--json")["verdict"]
     (row,) = (row for row in verdict["clusters"][0]["rows"] if row["label"] == "mg_wfbp")
-    assert f"MG-WFBP is {100 * row['score']['with_slowdown']:.1f} % slower" in README
+    (ddp,) = (row for row in verdict["clusters"][0]["rows"] if row["label"] == "ddp")
+    assert row["place"] == ddp["place"] and min(row["score"].values()) > -0.01
+    assert "predicts no gain for MG-WFBP" in README
+
+
+def test_the_readme_has_the_memory_of_its_ranking(program):
+    (needed,) = re.findall(
+        r"Memory: +at least (.*) for each rank", program.run("run", "papers_real", "--dry-run").stdout
+    )
+    assert f"needs {needed} for each" in README
 
 
 def test_what_the_results_say_of_infiniband_follows_from_the_predictions():

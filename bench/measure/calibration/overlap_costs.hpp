@@ -60,8 +60,8 @@ struct OverlapRounds {
 
 /// Measures up to `rounds` samples of each plan, in its last backward pass alone. `model` describes
 /// the replay of `ranks`, without these costs. Simulated layers have no slowdown. Returns nothing
-/// if the budget has no time for two rounds, or if a rank asks to stop. All ranks must call it, and
-/// get the same result.
+/// if the budget has no time for three rounds, or if a rank asks to stop. All ranks must call it,
+/// and get the same result.
 [[nodiscard]] std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks,
                                                                 const TimeModel& model,
                                                                 ProbedLayers layers,
