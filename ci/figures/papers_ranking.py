@@ -178,6 +178,6 @@ def _conditions(verdict: Json, results: list[Json]) -> str:
         f"The batch is {batch}. The link is slowed to {latency_ms:.1f}{units.NBSP}ms per collective, and to "
         f"{rates('none', 1)}Gbit/s, or {rates('topk', 1000)}Mbit/s with top-k. Sending then takes {min(ratios):.1f} to "
         f"{max(ratios):.1f} times as long as the backward pass. The same cores also do the sending, so compute is up "
-        f"to {100 * slowdown:.0f}{units.NBSP}% slower, and slower compute hides more (\\*). A `?` marks a share that is "
-        f"uncertain by over 5 points."
+        f"to {100 * slowdown:.0f}{units.NBSP}% slower, and slower compute hides more (\\*). A `?` marks a share "
+        "that is uncertain by over 5 points."
     )

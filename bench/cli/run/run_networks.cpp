@@ -4,6 +4,7 @@
 #include "bench/cli/options/job_flags.hpp"
 #include "bench/cli/options/link_option.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/text.hpp"
 #include "bench/tools/simulator/simulation.hpp"
 
 #include <CLI/CLI.hpp>

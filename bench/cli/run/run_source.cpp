@@ -13,6 +13,7 @@
 #include "bench/config/resolve_config.hpp"
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/device_kind.hpp"
+#include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/default_batch.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/shipped_configs.hpp"
