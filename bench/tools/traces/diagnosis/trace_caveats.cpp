@@ -19,11 +19,12 @@ bool knows_bucket_sizes(const RankMetrics& metrics) {
 /// Lists the ranks that have no trace, such as "1 to 3, 5".
 std::string missing_ranks_text(const TracedRun& run) {
   std::vector<std::string> gaps;
-  std::int64_t next = 0;
+  std::int64_t previous = -1;
   const auto add_gap_before = [&](std::int64_t given) {
-    if (given == next + 1) gaps.push_back(std::to_string(next));
-    if (given > next + 1) gaps.push_back(fmt::format("{} to {}", next, given - 1));
-    next = given + 1;
+    const std::int64_t first = previous + 1;
+    if (given - 1 == first) gaps.push_back(std::to_string(first));
+    if (given - 1 > first) gaps.push_back(fmt::format("{} to {}", first, given - 1));
+    previous = given;
   };
   for (const RankTrace& rank : run.ranks) add_gap_before(*rank.rank);
   add_gap_before(*run.world_size);
