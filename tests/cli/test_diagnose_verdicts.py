@@ -286,6 +286,16 @@ def test_a_trace_without_collectives_is_rejected_with_its_cause(diagnose: Diagno
     assert cause in diagnose.refusal([trace])
 
 
+@pytest.mark.sanitized
+@pytest.mark.parametrize("ranks", [1_000_001, 2**63 - 1])
+def test_more_ranks_than_any_job_has_are_refused(diagnose: Diagnose, ranks: int) -> None:
+    trace = recorded(Job(2))[0]
+    trace["distributedInfo"]["world_size"] = 1_000_000
+    assert "(1 to 999999)" in diagnose([trace])["unsure"][0]["text"]
+    trace["distributedInfo"]["world_size"] = ranks
+    assert "more than a million ranks" in diagnose.refusal([trace])
+
+
 @pytest.mark.parametrize(
     ("head", "repeated", "cause"),
     [

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
 #include <memory>
 #include <string>
@@ -16,6 +17,8 @@ inline constexpr std::size_t kMaxTraceValueBytes = std::size_t{16} << 20;
 inline constexpr std::size_t kMaxTraceDepth = 1000;
 inline constexpr std::size_t kMaxTraceShapeNumbers = 1'000'000;
 inline constexpr const char* kValueTooLong = "a string or another value longer than 16 MiB";
+/// No job comes near this limit. It keeps sums and products of ranks from overflowing.
+inline constexpr std::int64_t kMaxTraceRanks = 1'000'000;
 
 /// Holds only a window of the file. Throws InputError where it is unreadable or damaged.
 class TraceFile {

@@ -165,6 +165,11 @@ class TraceReader {
     event_.shapes.push_back(number);
   }
 
+  [[nodiscard]] std::int64_t rank_count(std::int64_t number) const {
+    if (number > kMaxTraceRanks) file_.reject_beyond_limit("a group of more than a million ranks");
+    return number;
+  }
+
   bool number(double value, std::int64_t integer);
   void header_number(double value, std::int64_t integer);
   [[nodiscard]] std::string* text_field();
@@ -236,7 +241,7 @@ bool TraceReader::number(double value, std::int64_t integer) {
     if (argument_key_ == Field::kRank) event_.rank = integer;
     if (argument_key_ == Field::kBytes) event_.bytes = value;
     if (argument_key_ == Field::kElements) event_.elements = value;
-    if (argument_key_ == Field::kGroupSize) event_.group_size = integer;
+    if (argument_key_ == Field::kGroupSize) event_.group_size = rank_count(integer);
   } else if (lists_in(Field::kShapes) == 2 && rank_at_) {
     ++event_.shapes[*rank_at_];
     add_to_shapes(integer);
@@ -255,7 +260,7 @@ void TraceReader::header_number(double value, std::int64_t integer) {
   if (depth_ == 3 && second_key_ == "totalGlobalMem") parsed_.header.device_memory = value;
   if (depth_ != 2 || top_key_ != "distributedInfo") return;
   if (second_key_ == "rank") parsed_.header.rank = integer;
-  if (second_key_ == "world_size") parsed_.header.world_size = integer;
+  if (second_key_ == "world_size") parsed_.header.world_size = rank_count(integer);
 }
 
 /// Where the text that comes next is kept as it is, or null.
