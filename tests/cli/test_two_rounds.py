@@ -170,8 +170,12 @@ def test_buckets_are_recommended_for_a_compressor(program: Any, make_config: Any
     assert done.returncode == 0, done.stderr
     assert "Verdict, against DDP's default with int4" in done.stdout and "Horovod" not in done.stdout
     call = 'mergewise.compress_gradients(model, "int4", topology="flat", seed=5)'
-    assert call in done.stdout and call in page_of(tmp_path / "result.json")
+    recommendation = valid_result(tmp_path)["recommendation"]
+    assert recommendation["compress_call"] == call and recommendation["bucket_cap_mb_list"]
+    # On a busy machine the steps may drift, and advice from such times has no code.
+    has_code = "There is no code, because these times cannot be trusted." not in done.stdout
+    assert has_code or "Do not trust these times" in done.stdout
+    assert (call in done.stdout, call in page_of(tmp_path / "result.json")) == (has_code, has_code)
     assert json.loads((tmp_path / "plan.json").read_text())["collective"] == "all_to_all"
-    assert valid_result(tmp_path)["recommendation"]["bucket_cap_mb_list"]
     done = program.run(*command, "all")
     assert done.returncode == 2 and "takes one compressor" in done.stderr
