@@ -23,6 +23,7 @@ class Comparison(NamedTuple):
     page: str
     part: str  # the name of the page's generated part
     compressors: dict[str, str]
+    has_real_layers: bool  # Their links are slowed to one ratio for all models.
 
     @property
     def stored(self) -> str:
@@ -35,6 +36,7 @@ REAL = Comparison(
     page="README.md",
     part="papers_real",
     compressors={"none": "Uncompressed", "topk": "Top-k of 1 %"},
+    has_real_layers=True,
 )
 WAITING = Comparison(
     config="papers",
@@ -42,6 +44,7 @@ WAITING = Comparison(
     page="docs/papers.md",
     part="papers ranking",
     compressors={"none": "Uncompressed", "topk": "Top-k of 0.1 %", "dgc": "DGC of 1 %"},
+    has_real_layers=False,
 )
 COMPARISONS = (REAL, WAITING)
 MODELS = {
@@ -156,11 +159,11 @@ def steps_table(comparison: Comparison, program: Path, results: list[Json]) -> s
         ]
         alone = (f"*{_signed(row['compute_alone_ns'] / row['step_ns'] - 1)}*" for row in defaults)
         rows.append(["*no communication*", *alone])
-        has_own_ratios = comparison is WAITING and compressor == "none"
+        has_own_ratios = not comparison.has_real_layers and compressor == "none"
         if has_own_ratios:
             rows.append(["*ratio*", *(f"*{row['comm_ratio']:.1f}*" for row in defaults)])
     text = table(["change [interval] (hidden), in %", *MODELS.values()], rows)
-    return f"{text}\n\n{wrapped(_conditions(verdict, results))}" if comparison is REAL else text
+    return f"{text}\n\n{wrapped(_conditions(verdict, results))}" if comparison.has_real_layers else text
 
 
 def _conditions(verdict: Json, results: list[Json]) -> str:
