@@ -5,6 +5,7 @@
 #include "tests/emulation/mocks/nccl/fake_nccl.hpp"
 
 #include <array>
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -13,6 +14,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 
 namespace mergewise::ptx {
 namespace {
@@ -116,7 +118,11 @@ class Machine {
     } else if (kind.starts_with("hang:") || kind.starts_with("crash:")) {
       fake_cuda::state().observer = [kind](const fake_cuda::Call& call) {
         if (call.name.find(kind.substr(kind.find(':') + 1)) == std::string::npos) return;
-        std::raise(kind.starts_with("hang:") ? SIGSTOP : SIGKILL);
+        const bool hangs = kind.starts_with("hang:");
+        // Stopped at once, rank 0 may not yet have released the others from a barrier. They would
+        // then report it as stalled, and never reach this call.
+        if (hangs) std::this_thread::sleep_for(std::chrono::seconds(2));
+        std::raise(hangs ? SIGSTOP : SIGKILL);
       };
     } else {
       trouble_.emplace(kinds.at(kind));
