@@ -33,6 +33,7 @@ WORKING = {
     "diffusers": ["UNet2DConditionModel", "FluxTransformer2DModel", "WanTransformer3DModel"],
     "timm": ["convnext_tiny", "efficientnet_b0", "swin_tiny_patch4_window7_224"],
 }
+TOO_LARGE_AT_THE_DEFAULT_BATCH = {"qwen2_audio", "WanTransformer3DModel"}
 
 
 def compare(library: str, name: str, directory: Path) -> subprocess.CompletedProcess:
@@ -47,19 +48,26 @@ def compare(library: str, name: str, directory: Path) -> subprocess.CompletedPro
     )
 
 
+def simulate(directory: Path, *options: str) -> subprocess.CompletedProcess:
+    return subprocess.run(
+        [PROGRAM, "simulate", "--model=model.json", "--gpu=h100", "--ranks=8", "--no-report", *options],
+        cwd=directory,
+        capture_output=True,
+        text=True,
+        timeout=300,
+    )
+
+
 @pytest.mark.parametrize(("library", "name"), [(library, name) for library in WORKING for name in WORKING[library]])
 def test_the_gradients_are_pytorchs_and_the_file_gets_an_answer(library, name, tmp_path):
     done = compare(library, name, tmp_path)
     assert done.returncode == 0, done.stderr
     for what, (recorded, real) in json.loads(done.stdout).items():
         assert recorded == real, what
-    done = subprocess.run(
-        [PROGRAM, "simulate", "--model=model.json", "--gpu=h100", "--ranks=8", "--no-report"],
-        cwd=tmp_path,
-        capture_output=True,
-        text=True,
-        timeout=300,
-    )
+    done = simulate(tmp_path)
+    if name in TOO_LARGE_AT_THE_DEFAULT_BATCH:
+        assert done.returncode == 2 and "give yours with --batch" in done.stderr
+        done = simulate(tmp_path, "--batch=1")
     assert done.returncode == 0 and "A sample has" in " ".join(done.stdout.split()), done.stderr
 
 
