@@ -1,25 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 # A conda environment for Linux in which `pip install .` needs neither root nor system packages (docs/install.md).
-# ci/environment-cuda.yml adds GPU support.
+# A second environment, ci/environment-cuda.yml, adds GPU support.
 name: mergewise
 channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python=3.12
+  - python>=3.12
   - pip
-  # This is g++ 13 for the machine's architecture.
-  - cxx-compiler=1.10
+  - gxx>=16
+  # With these, the compiler finds the environment's headers and libraries.
+  - conda-gcc-specs
   - ccache
-  - cmake>=3.25
+  - cmake>=4.4
   - git
   - ninja
   - patchelf
-  # These four stay close to the versions of Debian 12 and Ubuntu 24.04, which the tests run with.
-  - cli11=2.4
-  - fmt=9.1
-  - nlohmann_json=3.11
-  - yaml-cpp-static=0.8
+  - cli11>=2.7
+  - fmt>=12.2
+  - nlohmann_json>=3.12
+  - yaml-cpp-static>=0.8
   # Google Benchmark is for mergewise_steps.
   - benchmark
   - libhwloc=2.*=default*

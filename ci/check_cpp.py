@@ -37,11 +37,9 @@ COMMON = ["chrono", "filesystem", "fstream", "functional", "mutex", "span", "fmt
 JSON = "nlohmann/json.hpp"
 COMMON_IN_TESTS = [*COMMON, "random", "thread", "gmock/gmock.h"]
 WORTH_PRECOMPILING = 3  # from so many users on
-# What a newer clang-tidy says about libstdc++'s stable_sort and Google Benchmark's macros. The builds warn of
+# What clang-tidy says about libstdc++'s stable_sort and Google Benchmark's macros. The builds warn of
 # deprecations in our own code.
 OTHERS_WARNINGS = ["-Wno-unknown-warning-option", "-Wno-deprecated-declarations", "-Wno-c2y-extensions"]
-# A string that is made from a literal number, character or null pointer: all that bugprone-string-constructor judges.
-STRING_OF_LITERAL = re.compile(r"""\bstring(_view)?( \w+)?[({](\s*(-?\d|'|nullptr)|("[^"]*"|[^;()"]*),\s*-?\d+\s*[)}])""")
 CUDA_HEADER = re.compile(r"cuda|cublas|cudnn|cupti|nccl")
 # What clang-tidy says beside its findings.
 NOISE = re.compile(r"^\d+ (warning|error)s? |^Suppressed |^Use -header-filter|^Error while processing|^$")
@@ -145,7 +143,8 @@ def tidy(tool, identity, shortcut, words, files):
     unused namespace aliases are looked for in the first source alone."""
     more = [word for file in files[1:] for word in ("-include", str(file))]
     # ci/check_layers.py refuses an included source.
-    command = [tool, "--quiet", "--checks=-bugprone-suspicious-include", str(files[0]), "--", *words[1:], *more]
+    options = ["--quiet", "--experimental-custom-checks", "--checks=-bugprone-suspicious-include"]
+    command = [tool, *options, str(files[0]), "--", *words[1:], *more]
     passed, output = checked(files, command, identity=identity, shortcut=shortcut)
     if passed or len(files) == 1:
         return passed, output
@@ -172,16 +171,6 @@ def tidy_jobs(tool):
         shortcut = Precompiled(compiler, flags, names) if len(units) >= WORTH_PRECOMPILING else list
         for words, files in units:
             yield partial(tidy, tool, identity, shortcut, words, files)
-
-
-def string_jobs(tool):
-    """clang-tidy 22 misses what bugprone-string-constructor finds in 14, which therefore looks at the few sources
-    where that check may have something to say."""
-    identity = tool_version(tool)
-    for file, words in compile_commands():
-        if any(STRING_OF_LITERAL.search(own.read_text(encoding="utf-8")) for own in own_includes(file)):
-            command = [tool, "--quiet", "--checks=-*,bugprone-string-constructor", str(file), "--", *words[1:]]
-            yield partial(checked, [file], command, identity=identity)
 
 
 def cuda_flags() -> list[str]:
@@ -220,17 +209,15 @@ def header_jobs(headers, cuda):
 
 def main(arguments):
     unchecked = []
-    if arguments[:1] == ["tidy"] and len(arguments) in (2, 3):
-        jobs = list(tidy_jobs(arguments[-1]))
-        if len(arguments) == 3:
-            jobs += string_jobs(arguments[1])
+    if arguments[:1] == ["tidy"] and len(arguments) == 2:
+        jobs = list(tidy_jobs(arguments[1]))
     elif arguments == ["headers"]:
         headers = [header for folder in FOLDERS for header in sorted((ROOT / folder).rglob("*.hpp"))]
         cuda = cuda_flags()
         unchecked = [] if cuda else list(filter(needs_cuda, headers))
         jobs = list(header_jobs([header for header in headers if header not in unchecked], cuda))
     else:
-        print("usage: check_cpp.py tidy TOOL [QUICKER_TOOL] | headers", file=sys.stderr)
+        print("usage: check_cpp.py tidy TOOL | headers", file=sys.stderr)
         return 2
     if not jobs:
         print("nothing to check: build/clang/compile_commands.json names no source of ours", file=sys.stderr)

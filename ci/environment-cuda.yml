@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# What environment.yml needs in addition to build the GPU modules (docs/install.md). Building needs no GPU.
-name: mergewise
+# What builds the GPU modules (docs/install.md). Building needs no GPU. nvcc 12.9 brings g++ 14, so it cannot share the
+# environment of environment.yml. The build finds this one next to that, by the same name with "-cuda" added.
+name: mergewise-cuda
 channels:
   - conda-forge
   - nodefaults

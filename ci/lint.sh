@@ -6,9 +6,7 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
 # The LLVM version is pinned, because other versions format differently and have other checks.
-llvm=14
-# From this version on clang-tidy skips the system's headers, and makes the same checks in half the time or less.
-quick_tidy=clang-tidy-22
+llvm=22
 all=(whitespace spdx paths configs readmes layers spelling shell format ruff mypy headers tidy size)
 python=/usr/bin/python3
 torch_python=${MERGEWISE_NEW_TORCH_PYTHON:-.venv-torch/bin/python}
@@ -84,10 +82,9 @@ check_format() {
   [ "${PIPESTATUS[1]}" -eq 0 ]
 }
 check_tidy() {
-  local tool quick
+  local tool
   tool=$(pinned clang-tidy) || return 3
-  quick=$(command -v "$quick_tidy")
-  configure && $python ci/check_cpp.py tidy "$tool" ${quick:+"$quick"}
+  configure && $python ci/check_cpp.py tidy "$tool"
 }
 
 checks=("${all[@]}")

@@ -4,7 +4,7 @@
 # Usage: ci/setup.sh [--describe] [--packages-only] [--compilers] [--cpu-tests | --tests | --nightly]
 # Each option adds to the one before it, for a tier of ci/test.sh. --describe says what that is, and installs nothing.
 # --packages-only stops after the system packages, which are all that the compiler needs.
-# --compilers adds g++ 11, the cross compiler for Arm and qemu.
+# --compilers adds what a build for Arm needs, and qemu.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,11 +25,11 @@ for argument in "$@"; do
 done
 
 if [ "$describe" = yes ]; then
-  say "where they are missing, apt installs a C++ compiler, CMake, ccache, Gloo, OpenBLAS and small libraries. That needs root"
+  say "where they are missing, apt installs Ninja, ccache, Gloo, OpenBLAS and small libraries. That needs root"
   say "or sudo; docs/install.md has a way without. pip installs matplotlib, SciPy${extra:+, pytest} and a few others into .venv,"
   say "and NVIDIA's NVTX headers into build/nvtx."
   if [ "$tests" = yes ]; then
-    say "these tests also need clang, Slurm, Open MPI, Chromium, LaTeX and the distribution's PyTorch from apt, and a current"
+    say "these tests also need clang 22, Slurm, Open MPI, Chromium, LaTeX and the distribution's PyTorch from apt, and a current"
     say "PyTorch with Transformers, Diffusers, timm, Lightning, DeepSpeed and Megatron Core in .venv-torch (about 2 GB)."
     say "pip also installs MkDocs into .venv."
   fi
@@ -40,19 +40,28 @@ if [ "$describe" = yes ]; then
   exit
 fi
 
-# "a|b": the first that the distribution has. "a?": left out where the distribution has none.
+# Debian 12 and Ubuntu 24.04 have neither, so apt cannot help, and nothing is installed in vain.
+need_version() { # NAME OLDEST FOUND
+  printf '%s\n' "$2" "${3:-0}" | sort --version-sort --check=quiet ||
+    die "this needs $1 $2 or later on PATH, found ${3:-none}: docs/install.md#the-compiler says how to get it"
+}
+need_version 'g++' 16 "$("${CXX:-c++}" -dumpversion 2>/dev/null)"
+need_version CMake 4.4 "$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p')"
+
+# "a?": left out where the distribution has none.
 packages=(
-  build-essential ca-certificates ccache cmake git ninja-build pkg-config python3-venv
+  build-essential ca-certificates ccache git ninja-build pkg-config python3-venv
   libgloo-dev? libyaml-cpp-dev nlohmann-json3-dev libcli11-dev libfmt-dev libopenblas-dev
   libhwloc-dev libgtest-dev libgmock-dev libbenchmark-dev patchelf zlib1g-dev
 )
+clang=('clang-22?' 'lld-22?')
 if [ "$tests" = yes ]; then
-  packages+=(clang 'clang-format-14|clang-format' 'clang-tidy-14|clang-tidy' clang-tidy-22? libclang-rt-dev lld llvm
+  packages+=("${clang[@]}" clang-format-22? clang-tidy-22? libclang-rt-22-dev? llvm-22?
              codespell fonts-liberation iproute2 libzstd-dev python3-torch? python3-torchvision? python3-yaml shellcheck
              mpich munge openmpi-bin slurm-client slurmctld slurmd texlive-latex-recommended zsh fish)
 fi
 if [ "$nightly" = yes ]; then packages+=(bible-kjv dataset-fashion-mnist); fi
-if [ "$compilers" = yes ]; then packages+=(g++-11 g++-aarch64-linux-gnu qemu-user); fi
+if [ "$compilers" = yes ]; then packages+=("${clang[@]}" libc6-dev-arm64-cross qemu-user); fi
 distribution=$(sed -n 's/^ID=//p' /etc/os-release 2>/dev/null) || distribution=
 # Ubuntu's chromium package is a snap, which containers and headless machines cannot run.
 if [ "$tests" = yes ] && [ "$distribution" != ubuntu ]; then packages+=(chromium); fi
@@ -67,16 +76,12 @@ as_root() {
   fi
 }
 
-# Prints those of `packages` of which no alternative is installed.
+# Prints those of `packages` that are not installed.
 list_missing() {
-  local installed entry name
+  local installed entry
   installed=$(dpkg-query -W -f='${Package}:${db:Status-Status}\n' | grep ':installed$')
   for entry in "${packages[@]}"; do
-    local found=no
-    for name in $(tr '|' ' ' <<<"${entry%\?}"); do
-      if grep -qx "$name:installed" <<<"$installed"; then found=yes; fi
-    done
-    if [ "$found" = no ]; then echo "$entry"; fi
+    grep -qxF "${entry%\?}:installed" <<<"$installed" || echo "$entry"
   done
 }
 
@@ -84,14 +89,10 @@ candidate_of() { apt-cache policy "$1" | awk '$1 == "Candidate:" && $2 != "(none
 
 # Prints the package to install for each argument; those marked "?" may have none.
 choose() {
-  local entry name chosen
+  local entry
   for entry in "$@"; do
-    chosen=
-    for name in $(tr '|' ' ' <<<"${entry%\?}"); do
-      if [ -z "$chosen" ] && [ -n "$(candidate_of "$name")" ]; then chosen=$name; fi
-    done
-    if [ -n "$chosen" ]; then
-      echo "$chosen"
+    if [ -n "$(candidate_of "${entry%\?}")" ]; then
+      echo "${entry%\?}"
     elif [ "${entry%\?}" = "$entry" ]; then
       die "this distribution has no package $entry"
     fi

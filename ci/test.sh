@@ -311,7 +311,7 @@ selftest() {
 }
 oldest_part() {
   built oldest ci/conda.sh build/oldest-env ci/support/environment-oldest.yml || return
-  CXX=g++-11 built oldest ci/build.sh oldest || return
+  built oldest ci/build.sh oldest || return
   selftest oldest
 }
 newest_part() {
@@ -320,7 +320,7 @@ newest_part() {
     gloo=build/gloo-source
     built newest ci/packaging/debian_gloo.sh "$gloo" || return
   fi
-  built newest ci/conda.sh build/newest-env ci/support/environment-newest.yml || return
+  built newest ci/conda.sh build/newest-env environment.yml || return
   PATH=$PWD/build/newest-env/bin:$PATH FETCHCONTENT_SOURCE_DIR_GLOO=$gloo built newest ci/build.sh newest || return
   selftest newest
 }
@@ -398,7 +398,7 @@ case "${*:-cpu}" in
 esac
 ci/setup.sh --describe "$needs"
 ci/setup.sh "$needs" || exit
-if runs oldest || runs arm; then ci/setup.sh --packages-only --compilers || exit; fi
+if runs arm; then ci/setup.sh --packages-only --compilers || exit; fi
 if runs asan; then start_sanitized_build asan asan mergewise; fi
 if runs tsan; then start_sanitized_build tsan tsan; fi
 for part in "${parts[@]}"; do

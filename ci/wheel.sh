@@ -22,13 +22,12 @@ environment=$PWD/build/portable-env
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 if [ "$portable" = yes ]; then
-  files=(environment.yml)
-  if [ "$gpu" = ON ]; then files+=(ci/environment-cuda.yml); fi
-  ci/conda.sh --portable "$environment" "${files[@]}"
+  ci/conda.sh --portable "$environment" environment.yml
+  if [ "$gpu" = ON ]; then ci/conda.sh --portable "$environment-cuda" ci/environment-cuda.yml; fi
   # Flags from outside, such as -march=native, would make the wheel depend on this machine.
-  unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS NCCL_HOME
+  unset CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH CMAKE_ARGS NCCL_HOME CUDAHOSTCXX
   PATH=$environment/bin:$PATH source ci/support/compiler.sh
-  options=("-DMERGEWISE_CUDA=$gpu" -DMERGEWISE_ONE_GPU_TARGET=OFF -DMERGEWISE_QUICK_BUILD=OFF)
+  options=("-DMERGEWISE_CUDA=$gpu" -DMERGEWISE_CUDA_RPATH=OFF -DMERGEWISE_ONE_GPU_TARGET=OFF -DMERGEWISE_QUICK_BUILD=OFF)
   export MERGEWISE_REQUIRE_LICENSES=1
   build=build/portable python=(ci/conda.sh "$environment" -- python)
 else

@@ -13,8 +13,8 @@ ci/setup.sh --packages-only --tests
 if [ -z "${CUDACXX:-}" ] && ! nvcc --version >/dev/null 2>&1 && ! [ -x /usr/local/cuda/bin/nvcc ]; then
   ci/conda.sh build/cuda12-env ci/environment-cuda.yml
   # The environment comes last, so that the system's compiler and libraries build everything else.
-  export PATH=$PATH:$PWD/build/cuda12-env/bin CUDACXX=$PWD/build/cuda12-env/bin/nvcc CUDAHOSTCXX=c++
-  # conda-forge's NCCL needs a newer libstdc++ than the system's, which the program has loaded by then.
+  export PATH=$PATH:$PWD/build/cuda12-env/bin CUDACXX=$PWD/build/cuda12-env/bin/nvcc
+  # The directory of conda-forge's NCCL also has other libraries, which would replace the system's.
   export NCCL_HOME=$PWD/build/nccl/nvidia/nccl
   if ! [ -e "$NCCL_HOME/lib/libnccl.so.2" ]; then
     ci/setup.sh --cpu-tests

@@ -2,24 +2,26 @@
 # Building with the compiler of a conda environment (environment.yml), and the portable wheel that results from it.
 
 # Such a compiler has its own glibc headers, which the system's libraries and CUDA toolkit do not fit. So only the
-# environment is searched.
+# environment is searched, and that of CUDA next to it (ci/environment-cuda.yml).
 cmake_path(GET CMAKE_CXX_COMPILER PARENT_PATH compiler_directory)
 cmake_path(GET compiler_directory PARENT_PATH mergewise_conda)
 if(IS_DIRECTORY "${mergewise_conda}/conda-meta")
   message(STATUS "Libraries: only those of the conda environment ${mergewise_conda}")
   file(GLOB sysroot "${mergewise_conda}/*-conda-linux-gnu/sysroot")
-  file(GLOB cuda_target "${mergewise_conda}/targets/*-linux")
-  set(CMAKE_FIND_ROOT_PATH "${mergewise_conda}" ${sysroot})
-  list(PREPEND CMAKE_PREFIX_PATH "${mergewise_conda}" ${cuda_target})
+  set(mergewise_conda_cuda "${mergewise_conda}-cuda")
+  file(GLOB cuda_target "${mergewise_conda_cuda}/targets/*-linux")
+  set(CMAKE_FIND_ROOT_PATH "${mergewise_conda}" ${sysroot} "${mergewise_conda_cuda}")
+  list(PREPEND CMAKE_PREFIX_PATH "${mergewise_conda}" ${cuda_target} "${mergewise_conda_cuda}")
   foreach(kind INCLUDE LIBRARY PACKAGE)
     set(CMAKE_FIND_ROOT_PATH_MODE_${kind} ONLY)
   endforeach()
   set(ENV{PKG_CONFIG_LIBDIR} "${mergewise_conda}/lib/pkgconfig:${mergewise_conda}/share/pkgconfig")
   unset(ENV{PKG_CONFIG_PATH})
-  if(EXISTS "${mergewise_conda}/bin/nvcc")
-    set(MERGEWISE_NVCC "${mergewise_conda}/bin/nvcc")
+  if(EXISTS "${mergewise_conda_cuda}/bin/nvcc")
+    set(MERGEWISE_NVCC "${mergewise_conda_cuda}/bin/nvcc")
+    file(GLOB CMAKE_CUDA_HOST_COMPILER "${mergewise_conda_cuda}/bin/*-conda-linux-gnu-g++")
   elseif(MERGEWISE_CUDA STREQUAL "ON")
-    message(FATAL_ERROR "MERGEWISE_CUDA is ON, but ${mergewise_conda} has no nvcc: add ci/environment-cuda.yml to it")
+    message(FATAL_ERROR "MERGEWISE_CUDA is ON, but ${mergewise_conda_cuda} has no nvcc: create it from ci/environment-cuda.yml")
   else()
     set(MERGEWISE_CUDA OFF)
   endif()
@@ -35,8 +37,7 @@ macro(mergewise_prepare_portable)
     get_target_property(yaml_type yaml-cpp::yaml-cpp TYPE)
   endif()
   set(mergewise_portable OFF)
-  if(SKBUILD AND mergewise_conda AND yaml_type STREQUAL "STATIC_LIBRARY" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
-     AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)  # for -nostdlib++
+  if(SKBUILD AND mergewise_conda AND yaml_type STREQUAL "STATIC_LIBRARY" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     set(mergewise_portable ON)
     add_compile_definitions(FMT_HEADER_ONLY)
     add_link_options(-nostdlib++ LINKER:--as-needed)

@@ -21,9 +21,15 @@ if(SKBUILD)
   if(mergewise_portable)
     mergewise_link_portable()
   endif()
+  option(MERGEWISE_CUDA_RPATH "Let the installed program search the conda environment of CUDA that built it" ON)
+  set(nvidia_libraries ${mergewise_nccl_home_libraries})
+  if(mergewise_conda AND mergewise_cuda AND MERGEWISE_CUDA_RPATH)
+    list(APPEND nvidia_libraries "${mergewise_conda_cuda}/lib")
+  endif()
+  list(JOIN nvidia_libraries ":" nvidia_libraries)
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND bash [[${PROJECT_SOURCE_DIR}/ci/packaging/copy_libraries.sh]]
                                 \"\${CMAKE_INSTALL_PREFIX}\" [[${BLAS_openblas_LIBRARY}]]
-                                [[${mergewise_nccl_home_libraries}]])" COMPONENT wheel)
+                                [[${nvidia_libraries}]])" COMPONENT wheel)
 endif()
 
 # Instrumented libraries link only with the sanitizer's runtime, which must not be forced on their users.
@@ -36,7 +42,7 @@ endif()
 # mergewise_export(NAME HEADER...): mergewise::NAME of the installed package, and the public headers of bench/NAME.
 function(mergewise_export name)
   set_target_properties(mergewise_${name} PROPERTIES EXPORT_NAME ${name})
-  target_compile_features(mergewise_${name} INTERFACE cxx_std_20)
+  target_compile_features(mergewise_${name} INTERFACE cxx_std_23)
   install(TARGETS mergewise_${name} EXPORT mergewise ARCHIVE DESTINATION lib COMPONENT library
           INCLUDES DESTINATION include/mergewise)
   list(TRANSFORM ARGN PREPEND bench/${name}/ OUTPUT_VARIABLE headers)

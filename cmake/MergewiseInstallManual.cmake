@@ -3,7 +3,7 @@
 # Files keep their paths, so relative links work as in a clone. This script runs during `cmake --install`, so a new link
 # needs no new rule. To run it alone: cmake -DCMAKE_INSTALL_PREFIX=DIRECTORY -P cmake/MergewiseInstallManual.cmake
 cmake_policy(PUSH)
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 
 # Sets `result` to the files that a page links to. All paths are relative to `root`. A link to a directory stands for its
 # README, or else for the files in it. Dead links are skipped: the tests report them, and they must not stop a user.

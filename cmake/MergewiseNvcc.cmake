@@ -1,8 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 # Finds an nvcc that can build our kernels, and chooses the GPUs to compile them for.
 
+# Sets `result` to the host compilers to try with nvcc: the one that the user named, or else nvcc's own choice (DEFAULT)
+# and the machine's older ones. nvcc 12.9 supports g++ up to 14, and nvcc 13.0 up to 15.
+function(mergewise_host_compilers result)
+  if(NOT "$ENV{CUDAHOSTCXX}" STREQUAL "")
+    set(hosts "$ENV{CUDAHOSTCXX}")
+  elseif(CMAKE_CUDA_HOST_COMPILER)
+    set(hosts "${CMAKE_CUDA_HOST_COMPILER}")
+  else()
+    set(hosts DEFAULT)
+    foreach(name /usr/bin/g++ g++-15 g++-14 g++-13 g++-12 g++-11)
+      unset(found)
+      find_program(found ${name} NO_CACHE)
+      if(found)
+        list(APPEND hosts "${found}")
+      endif()
+    endforeach()
+  endif()
+  set(${result} "${hosts}" PARENT_SCOPE)
+endfunction()
+
 # Sets `result` to the reason why this nvcc cannot build the kernels, or to "". enable_language() would end the whole
-# configuration instead, so a small program is built first.
+# configuration instead, so a small program is built first. MERGEWISE_NVCC_HOST_COMPILER is then the host compiler
+# that worked, or "" for nvcc's own choice.
 function(mergewise_nvcc_fault result nvcc)
   set(${result} "" PARENT_SCOPE)
   if(nvcc STREQUAL MERGEWISE_WORKING_NVCC)
@@ -17,24 +38,28 @@ function(mergewise_nvcc_fault result nvcc)
     return()
   endif()
   separate_arguments(flags UNIX_COMMAND "$ENV{CUDAFLAGS} ${CMAKE_CUDA_FLAGS}")
-  if(NOT "$ENV{CUDAHOSTCXX}" STREQUAL "")
-    list(APPEND flags "-ccbin=$ENV{CUDAHOSTCXX}")
-  elseif(CMAKE_CUDA_HOST_COMPILER)
-    list(APPEND flags "-ccbin=${CMAKE_CUDA_HOST_COMPILER}")
-  endif()
   set(probe ${CMAKE_BINARY_DIR}/CMakeFiles/nvcc_probe)
   file(WRITE ${probe}.cu "#include <cublas_v2.h>\n#include <span>\n#include <string>\n"
                          "__global__ void kernel() {}\nint main() { kernel<<<1, 1>>>(); }\n")
-  execute_process(COMMAND ${nvcc} ${flags} -std=c++20 -arch=compute_80 ${probe}.cu -o ${probe}
-                  RESULT_VARIABLE failed OUTPUT_VARIABLE said ERROR_VARIABLE said)
-  if(failed)
-    if(NOT said MATCHES "[^\n]*(error|fatal|cannot)[^\n]*")
-      string(REGEX MATCH "[^\n]+" said "${said}\n${failed}")
+  mergewise_host_compilers(hosts)
+  foreach(host IN LISTS hosts)
+    if(host STREQUAL "DEFAULT")
+      set(host "")
     endif()
-    set(${result} "${nvcc} cannot build a C++20 program with cuBLAS's header (${CMAKE_MATCH_0})" PARENT_SCOPE)
-  else()
-    set(MERGEWISE_WORKING_NVCC "${nvcc}" CACHE INTERNAL "")
+    list(TRANSFORM host PREPEND -ccbin= OUTPUT_VARIABLE host_flag)
+    execute_process(COMMAND ${nvcc} ${flags} ${host_flag} -std=c++20 -arch=compute_80 ${probe}.cu -o ${probe}
+                    RESULT_VARIABLE failed OUTPUT_VARIABLE said ERROR_VARIABLE said)
+    if(NOT failed)
+      set(MERGEWISE_WORKING_NVCC "${nvcc}" CACHE INTERNAL "")
+      set(MERGEWISE_NVCC_HOST_COMPILER "${host}" CACHE INTERNAL "")
+      return()
+    endif()
+  endforeach()
+  # The error of the last compiler is the least likely to be about its version.
+  if(NOT said MATCHES "[^\n]*(error|fatal|cannot)[^\n]*")
+    string(REGEX MATCH "[^\n]+" said "${said}\n${failed}")
   endif()
+  set(${result} "${nvcc} cannot build a C++20 program with cuBLAS's header (${CMAKE_MATCH_0})" PARENT_SCOPE)
 endfunction()
 
 # Sets MERGEWISE_NVCC to the nvcc that the user named, or else to the first usable one on PATH or in /usr/local/cuda.

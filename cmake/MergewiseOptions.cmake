@@ -1,19 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 # Sets the language level, warnings and sanitizers for our own code. Link each of our targets to mergewise_options.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # We have none, and CMake leaves the sources that it scans out of a unity build.
+
+block()
+  # Clang takes the standard library of some g++, so the library's version is checked, whatever the compiler.
+  try_compile(has_new_library SOURCE_FROM_CONTENT release.cpp
+              "#include <version>\nstatic_assert(_GLIBCXX_RELEASE >= 16);\nint main() {}\n" NO_CACHE)
+  if(NOT has_new_library OR (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+    message(FATAL_ERROR "  Mergewise needs g++ 16, or clang 22 with its libstdc++, but ${CMAKE_CXX_COMPILER} is version "
+                        "${CMAKE_CXX_COMPILER_VERSION}: set CXX and use a new build directory (docs/install.md)")
+  endif()
+endblock()
+
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Build type" FORCE)
 endif()
 
 add_library(mergewise_options INTERFACE)
-target_compile_features(mergewise_options INTERFACE cxx_std_20)
+target_compile_features(mergewise_options INTERFACE cxx_std_23)
 target_include_directories(mergewise_options INTERFACE ${PROJECT_SOURCE_DIR})
 set(warnings
   -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wold-style-cast
   -Wconversion -Wno-sign-conversion
-  # g++ 12 reports -Wrestrict inside std::string's operator+ where nothing overlaps (GCC bug 105329).
-  $<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_LESS:$<CXX_COMPILER_VERSION>,13>>:-Wno-restrict>
-  # Later ones assume that a temporary Node owns the list that it returns, but its document does.
-  $<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,13>>:-Wno-dangling-reference>
+  # g++ assumes that a temporary Node owns the list that it returns, but its document does.
+  $<$<CXX_COMPILER_ID:GNU>:-Wno-dangling-reference>
   $<$<BOOL:${MERGEWISE_WERROR}>:-Werror>)
 # An older nvcc may warn falsely, as 12.0 does of a variable that is used only in a braced list.
 set(cuda_werror $<AND:$<BOOL:${MERGEWISE_WERROR}>,$<VERSION_GREATER_EQUAL:$<CUDA_COMPILER_VERSION>,12.9>>)

@@ -35,10 +35,7 @@ foreach(isa ${isas})
   set_property(GLOBAL APPEND PROPERTY mergewise_kernel_loops $<TARGET_OBJECTS:mergewise_kernels_${isa}>)
   target_link_libraries(mergewise_kernels_${isa} PRIVATE mergewise_options)
   target_compile_definitions(mergewise_kernels_${isa} PRIVATE MERGEWISE_ISA=${isa})
-  target_compile_options(mergewise_kernels_${isa} PRIVATE
-                         ${flags_${isa}} -fno-trapping-math -fno-math-errno
-                         # GCC 12 warns about its own intrinsics.
-                         $<$<CXX_COMPILER_ID:GNU>:-Wno-uninitialized;-Wno-maybe-uninitialized>)
+  target_compile_options(mergewise_kernels_${isa} PRIVATE ${flags_${isa}} -fno-trapping-math -fno-math-errno)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT isa STREQUAL "baseline")
     # GCC copies unknown lengths with rep movs, whose fixed overhead exceeds the time to encode a tile.
     target_compile_options(mergewise_kernels_${isa} PRIVATE -mmemcpy-strategy=libcall:-1:noalign
@@ -61,7 +58,7 @@ mergewise_cuda_library(kernels_cuda
 if(mergewise_cuda)
   target_compile_options(mergewise_kernels_cuda PRIVATE
                          $<$<COMPILE_LANGUAGE:CUDA>:--extended-lambda;--fmad=false>)
-  # kernels/capi takes these objects alone, and CMake 3.31 or later would merge them with the other CUDA source.
+  # kernels/capi takes these objects alone, and a unity build would merge them with the other CUDA source.
   set_source_files_properties(blocks/cuda_blocks.cu compress/cuda_compressor.cu PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 

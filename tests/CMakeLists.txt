@@ -6,9 +6,6 @@ target_link_libraries(mergewise_test_paths PRIVATE mergewise_options)
 set_target_properties(mergewise_test_paths PROPERTIES UNITY_BUILD OFF)
 target_compile_definitions(mergewise_test_paths PRIVATE
   MERGEWISE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" MERGEWISE_BINARY_DIR="${PROJECT_BINARY_DIR}")
-if(MERGEWISE_SANITIZE STREQUAL "thread")
-  add_compile_definitions(__SANITIZE_THREAD__=1)  # Some tests depend on it, and clang 14 does not define it.
-endif()
 
 add_subdirectory(emulation/simt)
 add_subdirectory(emulation/mocks/cuda)

@@ -346,7 +346,7 @@ GpuMatch match_gpu(const std::string& name, const std::filesystem::path& directo
     const auto names = gpu_names_in(parse_file(directory / (id + ".yaml"), kConfigLimits));
     if (std::ranges::count(names, bare, bare_gpu_name) > 0) return {id, false, match.pcie};
     // A driver's name has no underscore, so one with it is a misspelled id.
-    if (name.find('_') == std::string::npos && std::ranges::includes(words, gpu_words(id)) &&
+    if (!name.contains('_') && std::ranges::includes(words, gpu_words(id)) &&
         (!match.variant || id.size() > match.id.size()))
       match = {id, true, match.pcie};
   }

@@ -36,7 +36,6 @@ struct Convolution {
     return batch * out_channels * output(0) * output(1);
   }
 
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison with 0.
   friend auto operator<=>(const Convolution&, const Convolution&) = default;
 };
 

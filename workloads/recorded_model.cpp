@@ -111,7 +111,7 @@ void note_unused_tensors(const Node& root, const Model& model, RecordedShapes& r
 // These are the names of Transformers. A tied weight is listed once, under the embedding's name.
 bool adapts_tied_weight(const Node& root, const Model& model) {
   const auto is_in = [](const std::string& name, const char* module) {
-    return name.find(module) != std::string::npos;
+    return name.contains(module);
   };
   const std::vector<Node> frozen = optional_list(root, "frozen_tensors");
   return !frozen.empty() && std::ranges::none_of(frozen, [&](const Node& node) {

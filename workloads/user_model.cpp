@@ -115,7 +115,7 @@ TimesKind times_kind_from(const Node& node) {
 }
 
 bool names_a_cpu(const std::string& source) {
-  return source.find(", cpu (") != std::string::npos || source.find(", CPU, ") != std::string::npos;
+  return source.contains(", cpu (") || source.contains(", CPU, ");
 }
 
 void read_head(const Node& root, const std::filesystem::path& file, Workload& workload) {

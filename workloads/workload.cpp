@@ -69,11 +69,8 @@ std::vector<Reference> references_of(const Model& model, const Accelerator& acce
   if (!std::ranges::all_of(references, has_other_input)) std::erase_if(references, has_other_input);
   const auto batch_of = [](const Reference& reference) { return reference.published->batch; };
   std::ranges::stable_sort(references, {}, batch_of);
-  // clang 14 cannot compile the subrange that std::ranges::unique returns.
-  const auto same = [&](const auto& first, const auto& other) {
-    return batch_of(first) == batch_of(other);
-  };
-  references.erase(std::unique(references.begin(), references.end(), same), references.end());
+  const auto repeated = std::ranges::unique(references, {}, batch_of);
+  references.erase(repeated.begin(), repeated.end());
   return references;
 }
 

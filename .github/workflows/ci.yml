@@ -51,12 +51,8 @@ jobs:
           path: /var/cache/ccache
           key: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ${{ matrix.name }}-
-      # Megatron Core needs a newer Python than Debian's, which the set-up takes from conda-forge.
+      - uses: ./.github/actions/toolchain
       # The first tier must do with what it installs itself.
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        if: matrix.name != 'cpu'
-        with:
-          init-shell: none
       - run: ci/setup.sh --tests
         if: matrix.name != 'cpu'
       - run: ${{ matrix.command }}
@@ -71,6 +67,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: ./.github/actions/toolchain
       - run: ci/demo.sh
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:

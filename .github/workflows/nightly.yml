@@ -63,10 +63,7 @@ jobs:
           path: /var/cache/ccache
           key: nightly-${{ matrix.part }}-${{ github.run_id }}
           restore-keys: nightly-${{ matrix.part }}-
-      # The portable wheel and the builds with nvcc take their compilers from conda-forge.
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchain
       # These parts need nvcc or NVTX. An `include` of the matrix would bring them back after they were excluded.
       - run: |
           case ${{ matrix.part }} in
@@ -90,7 +87,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: ci/conda.sh build/env environment.yml ci/environment-cuda.yml -- pip install -C cmake.define.MERGEWISE_CUDA=ON .
+      - run: ci/conda.sh build/env-cuda ci/environment-cuda.yml
+      - run: ci/conda.sh build/env environment.yml -- pip install -C cmake.define.MERGEWISE_CUDA=ON .
       - run: ci/conda.sh build/env -- mergewise selftest
 
   # A commit whose message has a line "Accept-Slowdown: REASON" becomes the base of this comparison.
@@ -103,6 +101,7 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0
+      - uses: ./.github/actions/toolchain
       - run: bench/micro/compare_commits.sh
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         if: always()
@@ -129,6 +128,7 @@ jobs:
         with:
           path: base
           ref: ${{ env.BASE }}
+      - uses: ./new/.github/actions/toolchain
       - name: Let the new side serve as the installed Mergewise
         run: new/ci/setup.sh && echo "$PWD/new/build/release/bin" >> "$GITHUB_PATH"
       - name: Build both sides

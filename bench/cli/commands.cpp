@@ -246,9 +246,8 @@ void add_framework_option(CLI::App& command, std::optional<Framework>& framework
 }
 
 void add_json_flag(CLI::App& command, std::string& format) {
-  command
-      .add_flag_callback(
-          "--json", [&format] { format = "json"; }, "Short for --format json")
+  command.add_flag_callback(
+             "--json", [&format] { format = "json"; }, "Short for --format json")
       ->excludes("--format");
 }
 

@@ -159,7 +159,6 @@ ExitCode run_steps_program(const std::string& program, const std::vector<std::st
 }  // namespace mergewise
 
 int main(int argc, char** argv) {
-  return mergewise::run_main([&] {
-    return mergewise::run_steps_program(argv[0], {argv + 1, argv + argc});
-  });
+  return mergewise::run_main(
+      [&] { return mergewise::run_steps_program(argv[0], {argv + 1, argv + argc}); });
 }

@@ -125,8 +125,7 @@ std::vector<std::string> yaml_ids(const std::filesystem::path& directory, std::s
 
 bool names_a_file(const std::string& word) {
   const std::string extension = as_id(std::filesystem::path(word).extension().string());
-  return extension == ".yaml" || extension == ".yml" || extension == ".json" ||
-         word.find('/') != std::string::npos;
+  return extension == ".yaml" || extension == ".yml" || extension == ".json" || word.contains('/');
 }
 
 std::filesystem::path yaml_file(const std::string& id, const std::filesystem::path& directory,

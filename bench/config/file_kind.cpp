@@ -113,9 +113,9 @@ std::optional<ShapesFile> shapes_file(const std::filesystem::path& path) {
   std::error_code unreadable;
   if (!std::filesystem::is_regular_file(path, unreadable)) return std::nullopt;
   std::string text = read_file(path, kDataLimits);
-  const auto has = [&](const char* word) { return text.find(word) != std::string::npos; };
+  const auto has = [&](const char* word) { return text.contains(word); };
   // A file in UTF-16 has zeros between its letters.
-  if (!has("shapes") && !has("Shapes") && !has("SHAPES") && text.find('\0') == std::string::npos)
+  if (!has("shapes") && !has("Shapes") && !has("SHAPES") && !text.contains('\0'))
     return std::nullopt;
   // One command asks several times, and a large model takes tenths of a second to parse.
   static std::mutex mutex;

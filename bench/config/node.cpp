@@ -43,7 +43,7 @@ bool has_leading_zero(std::string_view text) {
   const char* hint = "";
   if (node.is_scalar() && has_leading_zero(node.text())) {
     hint = " (a leading zero means octal to some readers)";
-  } else if (node.is_scalar() && !node.quoted() && node.text().find(", ") != std::string::npos) {
+  } else if (node.is_scalar() && !node.quoted() && node.text().contains(", ")) {
     hint = " (a list needs square brackets)";
   }
   node.fail(fmt::format("{} is not valid here, expected {}{}", what, expected, hint));

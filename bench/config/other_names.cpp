@@ -156,7 +156,7 @@ constexpr OtherName kOtherNames[] = {
     {.typed = "benchmark_list_tests", .flag = "dry-run"}};
 
 bool lists(std::string_view ids, const std::string& id) {
-  return fmt::format(" {} ", ids).find(" " + id + " ") != std::string::npos;
+  return fmt::format(" {} ", ids).contains(" " + id + " ");
 }
 
 bool is_other_name(const std::string& id) {
@@ -207,7 +207,7 @@ bool is_typo_of(std::string_view typed, std::string_view name) {
 }
 
 bool names_size_of_buckets(const std::string& id) {
-  const auto has = [&](const char* word) { return id.find(word) != std::string::npos; };
+  const auto has = [&](const char* word) { return id.contains(word); };
   return has("bucket") && (id.size() <= std::strlen("buckets") || has("size") || has("cap") ||
                            has("mb") || has("bytes"));
 }

@@ -51,7 +51,7 @@ class ChildStreams {
   [[nodiscard]] int error() const { return error_; }
   [[nodiscard]] int file(int stream) const { return files_[stream]; }
   [[nodiscard]] Bytes size(int stream) const {
-    struct stat status {};
+    struct stat status{};
     return ::fstat(files_[stream], &status) == 0 ? status.st_size : 0;
   }
   [[nodiscard]] std::string text(int stream) const {
@@ -140,7 +140,7 @@ void close_sockets(posix_spawn_file_actions_t& actions) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ignored)) {
     const int file = std::atoi(entry.path().filename().c_str());
-    struct stat status {};
+    struct stat status{};
     if (file > STDERR_FILENO && ::fstat(file, &status) == 0 && S_ISSOCK(status.st_mode))
       posix_spawn_file_actions_addclose(&actions, file);
   }

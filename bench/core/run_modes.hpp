@@ -97,9 +97,7 @@ constexpr auto mode_words(MergeMode) { return std::array{"buffer", "group_call"}
 constexpr auto mode_words(RangeLevel) { return std::array{"off", "groups", "layers"}; }
 
 template <typename Mode>
-concept RunMode = std::is_enum_v<Mode> && requires(Mode mode) {
-  mode_words(mode);
-};
+concept RunMode = std::is_enum_v<Mode> && requires(Mode mode) { mode_words(mode); };
 
 /// Returns the mode's word, as a string with static lifetime.
 template <RunMode Mode>

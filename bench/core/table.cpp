@@ -50,7 +50,7 @@ struct TableColumn {
 
 using TableColumns = std::vector<TableColumn>;
 
-std::size_t total_of(std::span<const TableColumn> columns, std::size_t TableColumn::*size) {
+std::size_t total_of(std::span<const TableColumn> columns, std::size_t TableColumn::* size) {
   std::size_t total = 0;
   for (const TableColumn& column : columns) total += column.*size + kGap;
   return total - std::min(total, kGap);
@@ -59,7 +59,7 @@ std::size_t total_of(std::span<const TableColumn> columns, std::size_t TableColu
 // Removes the remarks that do not fit into the last column, and returns them by row.
 std::vector<std::string> take_long_remarks(TableColumns& columns) {
   TableColumn& remarks = columns.back();
-  const auto room_beside = [&](std::size_t TableColumn::*size) {
+  const auto room_beside = [&](std::size_t TableColumn::* size) {
     const std::size_t used = total_of(std::span(columns).first(columns.size() - 1), size) + kGap;
     return output_columns() - std::min(used, output_columns());
   };

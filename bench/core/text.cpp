@@ -124,7 +124,7 @@ std::string excerpt(std::string_view text, std::size_t max_bytes) {
 std::string shell_word(const std::string& text) {
   const auto plain = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("_-+=.,/:").find(c) != std::string_view::npos;
+           std::string_view("_-+=.,/:").contains(c);
   };
   if (!text.empty() && std::all_of(text.begin(), text.end(), plain)) return text;
   std::string quoted = "'";

@@ -207,7 +207,7 @@ const Measurement* Cluster::measurement(Collective collective, int ranks) const 
 
 namespace {
 
-std::optional<CollectiveCost> CollectiveCosts::*member_for(Collective collective) {
+std::optional<CollectiveCost> CollectiveCosts::* member_for(Collective collective) {
   switch (collective) {
     case Collective::kAllGather:
       return &CollectiveCosts::all_gather;

@@ -38,7 +38,7 @@ class RoundsBetweenNodes {
  private:
   // No measurement has this pattern. The formula is therefore off by as much as that of the same
   // collective among all ranks, at the size that puts the same bytes on the network.
-  [[nodiscard]] Nanoseconds scaled(std::optional<CollectiveCost> CollectiveCosts::*collective,
+  [[nodiscard]] Nanoseconds scaled(std::optional<CollectiveCost> CollectiveCosts::* collective,
                                    Bytes bytes) const {
     const auto time = [&](const CollectiveCosts& costs) {
       return (costs.*collective).value().planning()(bytes);

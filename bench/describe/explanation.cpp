@@ -105,8 +105,7 @@ std::string legend(const Decisions& decisions) {
   for (const Symbol& symbol : kSymbols) {
     const bool used =
         std::any_of(decisions.begin(), decisions.end(), [&](const Decision& decision) {
-          return decision.left.find(symbol.text) != std::string::npos ||
-                 decision.right.find(symbol.text) != std::string::npos;
+          return decision.left.contains(symbol.text) || decision.right.contains(symbol.text);
         });
     if (used) text += fmt::format("  {}\n", symbol.meaning);
   }

@@ -94,8 +94,7 @@ std::string short_name_of(const std::string& id) {
   const bool is_directory = std::filesystem::is_directory(id, unreadable);
   std::string name =
       as_id(hugging_face_name(is_directory || is_hub_name(id) ? id + "/config.json" : id));
-  std::ranges::replace_if(
-      name, [](unsigned char c) { return std::isalnum(c) == 0; }, '_');
+  std::ranges::replace_if(name, [](unsigned char c) { return std::isalnum(c) == 0; }, '_');
   return name;
 }
 

@@ -34,7 +34,7 @@ std::vector<ShippedConfig> shipped_configs() {
 }
 
 FoundConfig find_config(const std::string& name) {
-  if (name.find('/') != std::string::npos) return {name, {}};
+  if (name.contains('/')) return {name, {}};
   const std::vector<std::string> ids = yaml_ids(configs_directory(), "config");
   const std::string id =
       spelled_as(name.ends_with(".yaml") ? name.substr(0, name.rfind('.')) : name, ids);

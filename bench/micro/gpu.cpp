@@ -163,7 +163,7 @@ std::string with_optional_stages(const std::string& filter) {
 // SkipWithMessage() and the units of that flag.
 template <typename State = benchmark::State>
 const char* one_iteration_flag() {
-  const bool has_units = requires(State & state) { state.SkipWithMessage(""); };
+  const bool has_units = requires(State& state) { state.SkipWithMessage(""); };
   return has_units ? "--benchmark_min_time=1x" : "--benchmark_min_time=0";
 }
 

@@ -91,7 +91,7 @@ std::array<CsvField, 2> split_field(const CsvField& field, std::string_view mark
 struct Modeled {
   const char* id;
   const char* published;  // by ddl-benchmarks
-  std::optional<PublishedRates::Rate> PublishedRates::*rate;
+  std::optional<PublishedRates::Rate> PublishedRates::* rate;
 };
 // In the order in which their rows of one GPU are preferred.
 constexpr std::array<Modeled, 3> kModeled{{{"single", "BSP-A2A", &PublishedRates::single},
@@ -221,8 +221,7 @@ class Reader {
     double value = 0;
     std::string text = field.text;
     if (const std::size_t comma = text.find(','); comma != std::string::npos) {
-      if (text.find('.') != std::string::npos ||
-          (comma + 4 == text.size() && comma <= 3 && text[0] != '0')) {
+      if (text.contains('.') || (comma + 4 == text.size() && comma <= 3 && text[0] != '0')) {
         fail(field.column,
              fmt::format("'{}' may have a separator of thousands, expected a number such as 1234.5",
                          excerpt(text)));

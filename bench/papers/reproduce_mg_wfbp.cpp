@@ -168,7 +168,7 @@ FigureTable summary_table(const std::vector<Simulated>& results) {
                       results[i + 1].algorithm != results[i].algorithm ||
                       results[i + 1].cluster != results[i].cluster;
     if (!last) continue;
-    const auto scaling = [&](Nanoseconds Simulated::*time) {
+    const auto scaling = [&](Nanoseconds Simulated::* time) {
       return median_over(row, [&](const Simulated& r) { return 100 * r.compute / (r.*time); });
     };
     table.rows.push_back(

@@ -31,9 +31,7 @@ std::optional<Membership> find_membership(const std::string& text, const std::st
     if (second == std::string::npos) continue;
     const std::string names = line.substr(first + 1, second - first - 1);
     const fs::path group = fs::path(line.substr(second + 1)).relative_path();
-    if (controller.empty()
-            ? names.empty()
-            : ("," + names + ",").find("," + controller + ",") != std::string::npos) {
+    if (controller.empty() ? names.empty() : ("," + names + ",").contains("," + controller + ",")) {
       return Membership{names, group};
     }
   }

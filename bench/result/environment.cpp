@@ -83,8 +83,7 @@ bool names_a_secret(std::string_view name) {
   std::string words = "_";
   for (const unsigned char letter : name) words += static_cast<char>(std::toupper(letter));
   words += '_';
-  return std::ranges::any_of(kWords,
-                             [&](auto word) { return words.find(word) != std::string::npos; });
+  return std::ranges::any_of(kWords, [&](auto word) { return words.contains(word); });
 }
 
 bool is_setting(std::string_view name) {

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Run by every build: writes OUTPUT, the definition of git_revision(), for the checkout at SOURCE. Unchanged content
 # leaves the file alone, so that nothing is compiled anew.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(revision "")
 set(dirty false)
 find_program(git git)

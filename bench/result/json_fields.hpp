@@ -92,9 +92,7 @@ struct Reader {
 };
 
 template <typename T>
-concept HasFields = requires(Reader<nlohmann::json>& io, T& value) {
-  fields(io, value);
-};
+concept HasFields = requires(Reader<nlohmann::json>& io, T& value) { fields(io, value); };
 
 template <typename T, typename Json>
 struct Codec {

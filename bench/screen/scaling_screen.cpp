@@ -85,8 +85,7 @@ ScreenTable grid_table(std::span<const CaseRecord> cases, const StrategyVerdict&
                   .footnotes = footnotes_of(cases, verdict, line.cases)};
     for (std::size_t k = begin; k < end; ++k) {
       row.cells.push_back(columns[k - begin].of(line.cells[k]));
-      if (row.cells.back().find('>') != std::string::npos)
-        table.columns.front().terms.push_back(Term::kLowerEnd);
+      if (row.cells.back().contains('>')) table.columns.front().terms.push_back(Term::kLowerEnd);
     }
     table.groups.back().rows.push_back(std::move(row));
   }

@@ -77,7 +77,6 @@ struct Complexity {
   bool shards = false;
   int lossy_switches = 0;
   int changes = 0;  ///< 0 for the user's own buckets, and for the framework's default of FSDP
-  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison with 0.
   friend auto operator<=>(const Complexity&, const Complexity&) = default;
 };
 

@@ -126,7 +126,7 @@ std::vector<std::size_t> selected_by(const std::string& filter,
   }
   regfree(&expression);
   if (!selected.empty()) return selected;
-  if (pattern.find("\\d") != std::string::npos) {
+  if (pattern.contains("\\d")) {
     throw InputError(
         fmt::format("{}filter is '{}', expected a POSIX expression: write [0-9] for \\d", kPrefix,
                     excerpt(filter)));

@@ -53,7 +53,7 @@ std::string csv_text(const std::string& text) {
   std::string cell;
   bool begins_cell = true;
   for (const char c : excerpt(text, SIZE_MAX)) {
-    if (begins_cell && kFormula.find(c) != std::string_view::npos) cell += '\'';
+    if (begins_cell && kFormula.contains(c)) cell += '\'';
     begins_cell = c == ';' || (begins_cell && c == ' ');
     cell += c == '"' ? std::string(2, c) : std::string(1, c);
   }
@@ -180,7 +180,7 @@ std::string markdown_text(const std::string& text) {
   };
   std::string cell;
   for (std::size_t i = 0; i < shown.size(); ++i) {
-    if (std::string_view("\\`*[]<>|&~$").find(shown[i]) != std::string_view::npos ||
+    if (std::string_view("\\`*[]<>|&~$").contains(shown[i]) ||
         (shown[i] == '_' && !(i > 0 && is_letter(i - 1) && is_letter(i + 1))))
       cell += '\\';
     cell += shown[i];

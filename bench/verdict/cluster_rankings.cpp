@@ -62,7 +62,7 @@ std::optional<int> bytes_per_parameter(const ClusterEntry& entry, const ClusterR
 }
 
 ChangePair geometric_means(const std::vector<ChangePair>& changes) {
-  const auto mean_of = [&](double ChangePair::*assumption) {
+  const auto mean_of = [&](double ChangePair::* assumption) {
     std::vector<double> logs;
     for (const ChangePair& change : changes) logs.push_back(std::log1p(change.*assumption));
     return std::expm1(mean(logs));
@@ -110,7 +110,7 @@ void add_hook_entry(ClusterRanking& ranking, std::span<const CaseRecord> cases) 
 }
 
 bool is_near_the_best(const ClusterEntry& entry, const std::vector<ClusterEntry>& rivals) {
-  const auto is_near = [&](double ChangePair::*assumption) {
+  const auto is_near = [&](double ChangePair::* assumption) {
     return std::ranges::all_of(rivals, [&](const ClusterEntry& rival) {
       return entry.score.*assumption - rival.score.*assumption < kMinLead;
     });

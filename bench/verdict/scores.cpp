@@ -82,7 +82,7 @@ std::optional<double> mean_bound_change(std::span<const JobRanking> rankings,
 }
 
 std::optional<double> mean_share(std::span<const CaseRow> rows, const CaseList& cases,
-                                 std::optional<double> CaseRow::*member) {
+                                 std::optional<double> CaseRow::* member) {
   std::vector<double> shares;
   for (const std::size_t i : cases) {
     const std::optional<double>& share = rows[i].*member;

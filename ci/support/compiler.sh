@@ -4,7 +4,7 @@
 options=("-DMERGEWISE_ONE_GPU_TARGET=${MERGEWISE_ONE_GPU_TARGET:-OFF}" "-DMERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-ON}")
 # Warnings are errors with the compilers we build with every day; a newer one may well warn of more.
 case "$("${CXX:-c++}" -dumpversion 2>/dev/null)" in
-  12 | 14.0.*) options+=(-DMERGEWISE_WERROR=ON) ;; # g++ 12, clang 14
+  16 | 16.* | 22.*) options+=(-DMERGEWISE_WERROR=ON) ;; # g++ 16, clang 22
   *) options+=(-DMERGEWISE_WERROR=OFF) ;;
 esac
 # What was compiled before, in whatever directory, need not be compiled again.

@@ -39,9 +39,10 @@ std::string name_of_thing() {{ return "thing"; }}
 """
 
 CMAKE = f"""# {SPDX}
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small LANGUAGES CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 include_directories(${{PROJECT_SOURCE_DIR}})
 add_library(mergewise_core STATIC bench/core/thing.cpp)
 """

@@ -61,7 +61,7 @@ def test_the_program_lists_plans_and_runs_without_the_checkout(bundle, tmp_path)
 
 def test_libraries_lie_in_the_bundle_or_belong_to_the_system(bundle):
     """The loader must find ours before the system's: a machine that builds has both."""
-    system = ("libc.", "libm.", "libdl.", "librt.", "libutil.", "libpthread.", "libstdc++.", "libgcc_s.", "libibverbs.",
+    system = ("libc.", "libm.", "libdl.", "librt.", "libutil.", "libpthread.", "libibverbs.",
               "libnl-", "libudev.", "libcublas", "libcupti", "libnccl", "linux-vdso.", "/lib64/ld-linux", "/lib/ld-linux")
     for program in programs_of(bundle):
         needed = subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout

@@ -2,6 +2,7 @@
 """CMake uses the libraries of a site's modules, and names those that are too old."""
 
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -58,6 +59,32 @@ def test_a_module_is_used_unless_it_is_too_old(tmp_path, variables):
     said, rules = configure(tmp_path, module("0.8.0", "0.3.26", "2.11"), **variables)
     used = "YAML_OF_THE_MODULE", "module/include/openblas", "module/lib64/libhwloc.so"
     assert [word for word in used if word not in rules] == [], said
+
+
+def test_an_older_compiler_is_refused_by_name(tmp_path):
+    """The wrapper shows the headers of g++ 15, as far as the build looks at them."""
+    (tmp_path / "version").write_text("#define _GLIBCXX_RELEASE 15\n")
+    compiler = tmp_path / "older"
+    compiler.write_text(f'#!/bin/sh\nexec c++ -I{tmp_path} "$@"\n')
+    compiler.chmod(0o755)
+    said, rules = configure(tmp_path, {}, options=[f"-DCMAKE_CXX_COMPILER={compiler}"])
+    assert not rules and "needs g++ 16" in said and str(compiler) in said
+
+
+def test_nvcc_gets_an_older_compiler_if_it_refuses_the_default(tmp_path, monkeypatch):
+    if not shutil.which("nvcc"):
+        pytest.skip("needs nvcc")
+    nvcc = tmp_path / "nvcc"
+    nvcc.write_text(
+        '#!/bin/sh\ncase "$*" in *-ccbin* | *--version* | *--list*) ;; *) echo "error: too new" >&2; exit 1 ;; esac\n'
+        f'exec {shutil.which("nvcc")} "$@"\n'
+    )
+    nvcc.chmod(0o755)
+    monkeypatch.setenv("CUDACXX", str(nvcc))
+    monkeypatch.delenv("CUDAHOSTCXX", raising=False)
+    said, rules = configure(tmp_path, {}, "ON")
+    assert "mergewise_gpu.so" in rules, said
+    assert "-ccbin=/usr/bin/g++" in (tmp_path / "build/CMakeFiles/rules.ninja").read_text()
 
 
 @pytest.mark.parametrize("is_missing", [False, True])

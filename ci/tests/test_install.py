@@ -223,7 +223,7 @@ def test_the_targets_are_those_that_nvcc_knows(tmp_path: Path, known: str, gpus:
     (tmp_path / "nvidia-smi").write_text(f"#!/bin/sh\nprintf '%s\\n' {gpus}\n")
     (tmp_path / "nvidia-smi").chmod(0o755)
     (tmp_path / "targets.cmake").write_text(
-        f"cmake_minimum_required(VERSION 3.25)\ninclude([[{SOURCE}/cmake/MergewiseNvcc.cmake]])\n"
+        f"cmake_minimum_required(VERSION 4.4)\ninclude([[{SOURCE}/cmake/MergewiseNvcc.cmake]])\n"
         f'mergewise_gpu_targets(targets [[{nvcc}]])\nmessage(STATUS "${{targets}}")\n'
     )
     said = output_of(

@@ -37,7 +37,6 @@ FAULTS = {
     "tidy (fault)": ("bench/core/thing.cpp",
                      lambda text: text.replace("{ return", '{\n  const std::string s = "a";\n  return s + std::string("b", 900);\n  return')),
     "tidy (header)": ("bench/core/thing.hpp", lambda text: text.replace("name_of_thing();", "name_of_thing();\nusing namespace std;")),
-    "tidy (views)": ("bench/core/thing.cpp", lambda text: f"#include <ranges>\n{text}"),
     "tidy (compiler)": ("bench/core/thing.cpp", lambda text: text.replace("return", "return nothing +")),
 }
 

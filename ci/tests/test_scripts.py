@@ -143,6 +143,15 @@ def test_the_first_tier_builds_only_its_own_tests(stubbed, asked, built):
     assert (stubbed.root / "builds").read_text() == built
 
 
+@pytest.mark.parametrize("tool, version, need", [("c++", "12", "g++ 16"), ("cmake", "cmake version 3.25.1", "CMake 4.4")])
+def test_the_set_up_refuses_an_older_toolchain_before_it_installs(repository, tool, version, need):
+    repository.write(f"bin/{tool}", f"{RUNNER}echo {version}\n").chmod(0o755)
+    done = subprocess.run(["ci/setup.sh"], cwd=repository.root, capture_output=True, text=True,
+                          env={**os.environ, "CXX": "", "PATH": f"{repository.root}/bin:{os.environ['PATH']}"})
+    assert done.returncode == 1 and not done.stdout
+    assert f"needs {need} or later on PATH, found {version.split()[-1]}:" in done.stderr
+
+
 @pytest.mark.parametrize("script", ["ci/test.sh", "ci/demo.sh"])
 def test_the_readmes_commands_say_first_how_long_they_take_and_what_they_install(repository, script):
     repository.replace("ci/setup.sh", "if command -v apt-get", "exit 1\nif command -v apt-get")

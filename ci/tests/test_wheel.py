@@ -184,18 +184,13 @@ def test_one_line_compresses_a_training(environment: Path, tmp_path: Path, frame
     assert found and float(found[2]) < float(found[1]) / 1.5, said
 
 
-def test_the_tag_covers_the_glibc_and_libstdcxx_that_the_files_need(environment: Path) -> None:
+def test_it_carries_libstdcxx_and_the_tag_covers_the_glibc_that_the_files_need(environment: Path) -> None:
     (wheel,) = environment.parent.glob("*.whl")
     (tag,) = re.findall(r"-manylinux_2_(\d+)_", wheel.name)
     (package,) = environment.glob("lib/*/site-packages/mergewise")
     needs = output_of("objdump", "-p", package / "bin/mergewise", *package.glob("lib/**/*.so*"))
-    # The glibc of the first distributions that came with each version of libstdc++.
-    came_with = {"29": 34, "30": 35, "31": 39, "32": 39, "33": 39}
-    needed = max(
-        *map(int, re.findall(r"GLIBC_2\.(\d+)", needs)),
-        *(came_with.get(version, 0) for version in re.findall(r"GLIBCXX_3\.4\.(\d+)", needs)),
-    )
-    assert int(tag) >= needed
+    assert int(tag) >= max(map(int, re.findall(r"GLIBC_2\.(\d+)", needs)))
+    assert f"libstdc++.so.6 => {package}/" in output_of("ldd", package / "bin/mergewise")
     (info,) = environment.glob("lib/*/site-packages/mergewise-*.dist-info")
     assert f"Tag: py3-none-manylinux_2_{tag}_" in (info / "WHEEL").read_text()
 
@@ -205,7 +200,7 @@ def test_it_has_its_license_and_those_of_its_libraries(environment: Path) -> Non
     assert "\nLicense-Expression: Apache-2.0\n" in (info / "METADATA").read_text()
     assert (info / "licenses/LICENSE").read_text() == (SOURCE / "LICENSE").read_text()
     licensed = " ".join(file.name for file in (info.parent / "mergewise/share/licenses").iterdir())
-    for name in ("cli11", "fmt", "gloo", "hwloc", "nlohmann", "openblas", "yaml"):
+    for name in ("cli11", "fmt", "gloo", "hwloc", "libstdc", "nlohmann", "openblas", "yaml"):
         assert name in licensed
 
 

@@ -19,6 +19,7 @@ from needs import CUDA_TORCH_PYTHON, skip_or_fail  # noqa: E402
 
 pytestmark = pytest.mark.nightly
 CONDA = SOURCE / "build/portable-env"
+CONDA_CUDA = SOURCE / "build/portable-env-cuda"
 # This driver tells its version and the compute capability of one GPU, and can do nothing else.
 DRIVER = """
 int cuInit(unsigned flags) { return 0; }
@@ -101,7 +102,7 @@ def test_it_multiplies_and_communicates_on_glibc_2_28(package: Path, tmp_path: P
 
 def test_the_gpu_module_loads_with_condas_nccl_and_cublas(package: Path) -> None:
     """Without a GPU the module throws and the program catches, which needs one C++ runtime for both."""
-    said = devices_of(package, CONDA / "lib")
+    said = devices_of(package, CONDA_CUDA / "lib")
     assert re.search("driver|NVIDIA", said) and "cannot be loaded" not in said and ".so" not in said, said
 
 
@@ -112,7 +113,7 @@ def compile_library(file: Path, source: str, *options: str) -> None:
 def test_it_has_real_code_from_the_v100_to_blackwell_and_ptx_for_later_gpus(package: Path) -> None:
     for name in ("mergewise_gpu.so", "libmergewise_compress_cuda.so"):
         real, ptx = (
-            set(re.findall(r"\.sm_(\d+)\.", output_of(CONDA / "bin/cuobjdump", kind, package / "lib" / name)))
+            set(re.findall(r"\.sm_(\d+)\.", output_of(CONDA_CUDA / "bin/cuobjdump", kind, package / "lib" / name)))
             for kind in ("--list-elf", "--list-ptx")
         )
         assert real == {"70", "75", "80", "86", "89", "90", "100", "120"} and ptx == {"90", "100"}
@@ -125,7 +126,7 @@ def libraries(environment: Path, tmp_path_factory: pytest.TempPathFactory) -> di
     if not cublas_13:
         skip_or_fail("there is no cuBLAS 13 beside PyTorch's CUDA wheel: run ci/setup.sh --nightly")
     directory = tmp_path_factory.mktemp("libraries")
-    for version, source in (("12", CONDA / "lib"), ("13", cublas_13[0].parent)):
+    for version, source in (("12", CONDA_CUDA / "lib"), ("13", cublas_13[0].parent)):
         (directory / version).mkdir()
         for name in (f"libcublas.so.{version}", f"libcublasLt.so.{version}"):
             (directory / version / name).symlink_to(source / name)

@@ -38,9 +38,11 @@ def test_the_jobs_for_the_emulated_gpu_and_nvtx_have_nvcc():
 
 
 @pytest.mark.parametrize("job", [CHECK, NIGHTLY], ids=["ci", "nightly"])
-def test_micromamba_is_there_whenever_the_set_up_begins(job):
-    mamba, setup = (next(step for step in job["steps"] if text in str(step)) for text in ("setup-micromamba", "ci/"))
-    assert job["steps"].index(mamba) < job["steps"].index(setup) and mamba.get("if") == setup.get("if")
+def test_the_compiler_and_micromamba_are_there_whenever_the_set_up_begins(job):
+    tools, setup = (next(step for step in job["steps"] if text in str(step)) for text in ("actions/toolchain", "ci/"))
+    assert job["steps"].index(tools) < job["steps"].index(setup) and "if" not in tools
+    mamba, compiler = yaml.safe_load((SOURCE / tools["uses"] / "action.yml").read_text())["runs"]["steps"]
+    assert "setup-micromamba" in mamba["uses"] and "ci/toolchain.sh" in compiler["run"]
 
 
 PARTS = NIGHTLY["strategy"]["matrix"]["part"]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Detects: a pull request that makes MERGEWISE'S CODE slower, such as its replay, its collectives or a strategy.
-# Each side runs the binary that was built from it. The runner needs the packages that ci/setup.sh installs.
+# Each side runs the binary that was built from it. The runner needs g++ 16, CMake 4.4 and what ci/setup.sh installs.
 # The job runs the pull request's code on your own machine, so use it only in a private repository.
 on: pull_request
 jobs:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Detects: a push that makes a TRAINING STEP over 10 % slower, with github-action-benchmark in place of our statistics.
-# The runner needs the packages that ci/setup.sh installs. Always use the same machine, since the action cannot tell two
+# The runner needs g++ 16, CMake 4.4 and what ci/setup.sh installs. Always use the same machine, since the action cannot tell two
 # apart. It compares one mean with that of the last accepted run, which stays in the runner's home directory.
 # To store the first baseline, or to accept a slower step, start the workflow by hand and tick `accept`.
 on:

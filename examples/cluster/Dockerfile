@@ -6,9 +6,14 @@
 ARG BUILD_IMAGE=nvidia/cuda:12.8.1-devel-ubuntu24.04
 ARG RUN_IMAGE=nvidia/cuda:12.8.1-cudnn-runtime-ubuntu24.04
 
+FROM mambaorg/micromamba:2 AS micromamba
+
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY . .
+# Ubuntu's compiler is too old, so g++ 16 and CMake come from conda-forge.
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+RUN ci/toolchain.sh
 RUN ci/setup.sh
 RUN ci/wheel.sh /wheel
 # Without a usable nvcc or NCCL the wheel is built for CPUs only, which should not be found out on the cluster.

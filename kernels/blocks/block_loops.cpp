@@ -324,7 +324,7 @@ template <unsigned kBits, typename Format>
 void decode_halves(const BlockView& view, const DecodeBlocks& call) {
   const float limit = blocks::limit_of<Format>(call.mean);
   decode_blocks<kBits>(
-      view, call.input, [&](float(&x)[kBlock], std::uint32_t count, std::uint64_t element) {
+      view, call.input, [&](float (&x)[kBlock], std::uint32_t count, std::uint64_t element) {
         for (float& value : x) value = blocks::saturated(value, limit);
         narrow<Format>(
             x, count, [](auto value) { return value; },
@@ -338,7 +338,7 @@ void decode(const BlockView& view, const DecodeBlocks& call, DType dtype) {
   if (dtype == DType::kBfloat16) return decode_halves<kBits, Bf16>(view, call);
   const MeanWriter writer(static_cast<float*>(call.output), view.elements);
   decode_blocks<kBits>(view, call.input,
-                       [&](const float(&x)[kBlock], std::uint32_t count, std::uint64_t element) {
+                       [&](const float (&x)[kBlock], std::uint32_t count, std::uint64_t element) {
                          writer.write(x, count, element);
                        });
 }

@@ -24,9 +24,9 @@ function(mergewise_capi_library name)
   target_link_libraries(${name} PRIVATE mergewise_options fmt::fmt-header-only Threads::Threads)
   set(exports ${PROJECT_SOURCE_DIR}/kernels/capi/exports.map)
   target_link_options(${name} PRIVATE LINKER:--version-script=${exports},--no-undefined)
-  if(mergewise_portable)
-    target_link_libraries(${name} PRIVATE -l:libstdc++.a)
-  endif()
+  # The Python process may have loaded an older libstdc++ already, such as that of its conda environment.
+  target_link_libraries(${name} PRIVATE -l:libstdc++.a m)
+  target_link_options(${name} PRIVATE -nostdlib++)
   set_target_properties(${name} PROPERTIES
     LINKER_LANGUAGE CXX LINK_DEPENDS ${exports} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
   add_dependencies(mergewise_capi ${name})

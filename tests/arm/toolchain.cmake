@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# Debian's cross compiler for aarch64, with the libraries that ci/support/arm_libraries.sh unpacks.
+# clang as a cross compiler for aarch64, since neither Debian nor conda-forge has g++ 16 as one, with
+# the libraries that ci/support/arm_libraries.sh unpacks.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+set(CMAKE_CXX_COMPILER clang++-22)
+set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
 get_filename_component(root ${CMAKE_CURRENT_LIST_DIR}/../../build/arm-libraries ABSOLUTE)
 set(CMAKE_FIND_ROOT_PATH ${root})
 foreach(kind INCLUDE LIBRARY PACKAGE)
@@ -13,6 +15,10 @@ set(ENV{PKG_CONFIG_LIBDIR} ${root}/usr/lib/aarch64-linux-gnu/pkgconfig)
 # Unpacking makes none of the links by which Debian chooses a BLAS.
 set(CMAKE_INCLUDE_PATH /usr/include/aarch64-linux-gnu/openblas-pthread)
 set(CMAKE_LIBRARY_PATH /usr/lib/aarch64-linux-gnu/openblas-pthread /lib/aarch64-linux-gnu)
-set(CMAKE_CXX_FLAGS_INIT "-Wno-psabi -isystem ${root}/usr/include/aarch64-linux-gnu")
-set(CMAKE_EXE_LINKER_FLAGS_INIT "-Wl,--disable-new-dtags,-rpath,${root}/usr/lib/aarch64-linux-gnu:${root}/lib/aarch64-linux-gnu")
+file(GLOB gcc ${root}/gcc/lib/gcc/aarch64-conda-linux-gnu/16.*)
+set(CMAKE_CXX_FLAGS_INIT
+    "--gcc-install-dir=${gcc} -isystem ${root}/usr/include/aarch64-linux-gnu -idirafter /usr/aarch64-linux-gnu/include")
+set(libraries ${root}/gcc/lib:${root}/usr/lib/aarch64-linux-gnu:${root}/lib/aarch64-linux-gnu)
+set(CMAKE_EXE_LINKER_FLAGS_INIT
+    "-fuse-ld=lld -B/usr/aarch64-linux-gnu/lib -L/usr/aarch64-linux-gnu/lib -L${root}/gcc/lib -Wl,--disable-new-dtags,-rpath,${libraries}")
 set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L /usr/aarch64-linux-gnu)

@@ -26,9 +26,8 @@ void decode_rendezvous(const std::string& body) {
     const auto hello = decoded<Hello>(body);
     return find_config_mismatch({{"config", "0"}}, "node0", {&hello});
   });
-  attempt<BackendError>([&] {
-    return rank_died_failure(decoded<Welcome>(body, kRanks).hosts, {0, kRanks - 1}, {});
-  });
+  attempt<BackendError>(
+      [&] { return rank_died_failure(decoded<Welcome>(body, kRanks).hosts, {0, kRanks - 1}, {}); });
   attempt<BackendError>([&] { return decoded<Reject>(body); });
   attempt<BackendError>([&] { return decoded<Offers>(body).offers.front().prefix; });
   attempt<BackendError>([&] {
@@ -40,9 +39,8 @@ void decode_rendezvous(const std::string& body) {
 }
 
 void decode_running(const std::string& body) {
-  attempt<BackendError>([&] {
-    return rank_error_failure({"node0", "node1"}, 1, body, decoded<Status>(body), {});
-  });
+  attempt<BackendError>(
+      [&] { return rank_error_failure({"node0", "node1"}, 1, body, decoded<Status>(body), {}); });
   attempt<BackendError>([&] { return call_mismatch_failure(0, {}, 1, decoded<Call>(body)); });
   attempt<BackendError>([&] { return decoded<Reply>(body); });
   attempt<BackendError>([&] { return encode_failure(decode_failure(body)); });

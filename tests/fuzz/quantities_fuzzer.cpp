@@ -39,7 +39,7 @@ void parse_lists(const std::string& text) {
   attempt<InputError>([&] { return notes_on_options({text}); });
   attempt<InputError>([&] {
     std::vector<ChoiceConfig> strategies;
-    if (text.find('=') != std::string::npos) {
+    if (text.contains('=')) {
       for (const std::string& id : strategy_ids()) strategies.push_back({id, {}});
     }
     use_options({&strategies}, {text});

@@ -71,7 +71,7 @@ bool RankProcess::read_more() {
 }
 
 bool RankProcess::says(const std::string& line) {
-  while (output_.find(line + "\n") == std::string::npos) {
+  while (!output_.contains(line + "\n")) {
     if (!read_more()) return false;
   }
   return true;

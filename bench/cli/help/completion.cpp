@@ -81,7 +81,7 @@ complete -c mergewise -f -a '(__mergewise_complete)'
 std::vector<std::string> config_ids(const std::string& command) {
   std::vector<std::string> ids;
   for (const ShippedConfig& config : shipped_configs()) {
-    if (config.command.find(command) != std::string::npos) ids.push_back(config.id);
+    if (config.command.contains(command)) ids.push_back(config.id);
   }
   return ids;
 }

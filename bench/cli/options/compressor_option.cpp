@@ -15,7 +15,7 @@ void add_compressor_option(CLI::App& command, std::vector<std::string>& texts,
       std::istringstream words(value + ",");
       std::getline(words, texts.emplace_back(), ',');
       for (std::string word; std::getline(words >> std::ws, word, ',');) {
-        const bool is_option = word.empty() || word.find('=') != std::string::npos;
+        const bool is_option = word.empty() || word.contains('=');
         if (is_option) {
           texts.back() += "," + word;
         } else {

@@ -50,9 +50,8 @@ std::string names_several_gpus(std::string text) {
         "cuda, and choose them with CUDA_VISIBLE_DEVICES",
         typed);
   }
-  std::ranges::replace_if(
-      text, [](char c) { return c == ';' || c == '+' || c == ' '; }, ',');
-  if (text.find(',') == std::string::npos) return "";
+  std::ranges::replace_if(text, [](char c) { return c == ';' || c == '+' || c == ' '; }, ',');
+  if (!text.contains(',')) return "";
   const std::vector<std::string> known = accelerator_ids(accelerators_directory());
   std::set<std::string> named;
   for (const std::string& word : CLI::detail::split(text, ',')) {

@@ -22,8 +22,8 @@ class HostTask {
 
   HostTask() = default;
   template <typename F>
-  requires(std::is_trivially_copyable_v<F> && sizeof(F) <= kCapacity && std::is_invocable_v<F&>)
-      HostTask(F callable)  // NOLINT(google-explicit-constructor): any small callable is a task
+    requires(std::is_trivially_copyable_v<F> && sizeof(F) <= kCapacity && std::is_invocable_v<F&>)
+  HostTask(F callable)  // NOLINT(google-explicit-constructor): any small callable is a task
       : invoke_([](void* storage) { (*std::launder(reinterpret_cast<F*>(storage)))(); }) {
     ::new (static_cast<void*>(storage_)) F(callable);
   }

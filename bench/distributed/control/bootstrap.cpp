@@ -93,7 +93,7 @@ bool should_stop(const Rendezvous& rendezvous) {
 
 std::string describe(const Rendezvous& rendezvous) {
   if (rendezvous.kind == Rendezvous::Kind::kFile) return "file:" + rendezvous.directory;
-  const bool numbers6 = rendezvous.host.find(':') != std::string::npos;
+  const bool numbers6 = rendezvous.host.contains(':');
   return fmt::format("tcp:{}:{}", numbers6 ? "[" + rendezvous.host + "]" : rendezvous.host,
                      rendezvous.port);
 }

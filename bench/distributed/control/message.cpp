@@ -69,7 +69,7 @@ HostInfo this_host() {
   }();
   HostInfo info;
   info.boot_id = kBootId;
-  struct stat status {};
+  struct stat status{};
   if (stat("/proc/self/ns/net", &status) == 0) {
     info.network_namespace = static_cast<std::int64_t>(status.st_ino);
   }

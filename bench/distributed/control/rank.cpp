@@ -168,7 +168,7 @@ void reject_other_launchers(const VariableLookup& environment) {
   }
   // Slurm's MPI plugins set some of the variables below, also for a lone task. For Cray's, the id
   // is JOB.STEP, and PALS itself makes a UUID.
-  if (environment("PALS_APID").value_or("").find('.') != std::string::npos ||
+  if (environment("PALS_APID").value_or("").contains('.') ||
       (environment("PMIX_NAMESPACE").value_or("").starts_with("slurm.") &&
        !environment("PALS_RANKID"))) {
     return;
@@ -268,7 +268,7 @@ Rendezvous parse_rendezvous(const std::string& text) {
   if (rendezvous.host.size() > 2 && rendezvous.host.front() == '[' &&
       rendezvous.host.back() == ']') {
     rendezvous.host = rendezvous.host.substr(1, rendezvous.host.size() - 2);
-  } else if (rendezvous.host.find(':') != std::string::npos) {
+  } else if (rendezvous.host.contains(':')) {
     throw invalid("an IPv6 address goes in brackets, as in tcp:[::1]:29500");
   }
   if (rendezvous.host.empty()) throw invalid("the host is missing");

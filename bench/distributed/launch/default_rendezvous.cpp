@@ -102,7 +102,7 @@ int port_beside_agent(int agents_port, const RankIdentity& identity,
 Rendezvous at_master(const std::string& host, const std::string& port, const RankIdentity& identity,
                      const VariableLookup& environment) {
   // PyTorch takes an IPv6 address without brackets.
-  const bool bare = host.find(':') != std::string::npos && !host.starts_with('[');
+  const bool bare = host.contains(':') && !host.starts_with('[');
   if (bare && !detail::is_literal(host.substr(0, host.find('%')))) {
     throw InputError(fmt::format(
         "MASTER_ADDR='{}' is neither a host name nor an address: the port belongs in MASTER_PORT",

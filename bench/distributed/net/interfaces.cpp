@@ -33,13 +33,13 @@ std::vector<std::string> entries_of(std::string list) {
 
 // No interface has a slash in its name. A single address is a subnet of its own.
 bool is_subnet(const std::string& entry) {
-  return entry.find('/') != std::string::npos || (is_literal(entry) && entry != "localhost");
+  return entry.contains('/') || (is_literal(entry) && entry != "localhost");
 }
 
 bool lies_in(const Endpoint& endpoint, const std::string& subnet) {
   const std::size_t slash = subnet.find('/');
   const std::string address = subnet.substr(0, slash);
-  const int max_bits = address.find(':') == std::string::npos ? 32 : 128;
+  const int max_bits = !address.contains(':') ? 32 : 128;
   int bits = max_bits;
   bool valid = is_literal(address);
   if (slash != std::string::npos) {

@@ -137,8 +137,7 @@ int Endpoint::port() const {
 
 std::string Endpoint::text() const {
   const std::string name = host();
-  return fmt::format("{}:{}", name.find(':') == std::string::npos ? name : "[" + name + "]",
-                     port());
+  return fmt::format("{}:{}", !name.contains(':') ? name : "[" + name + "]", port());
 }
 
 bool Endpoint::loopback() const {

@@ -34,8 +34,7 @@ std::string file_digest(const std::filesystem::path& file) {
 // Other files that a command names may be its outputs, which change in every run.
 std::string digests_of_scripts(std::string command) {
   constexpr std::string_view kExtensions[]{".jl", ".js", ".pl", ".py", ".R", ".rb", ".sh"};
-  std::ranges::replace_if(
-      command, [](char c) { return c == '"' || c == '\'' || c == ';'; }, ' ');
+  std::ranges::replace_if(command, [](char c) { return c == '"' || c == '\'' || c == ';'; }, ' ');
   std::vector<std::string> digests;
   std::istringstream words(command);
   for (std::string word; words >> word;) {

@@ -17,7 +17,7 @@ namespace mergewise {
 namespace {
 
 // Returns the cost that a calibration would have given if each point had come out at `end`.
-CostModel refitted(const Calibration& calibration, Nanoseconds CalibrationPoint::*end) {
+CostModel refitted(const Calibration& calibration, Nanoseconds CalibrationPoint::* end) {
   MeasuredPoints points;
   for (const CalibrationPoint& point : calibration.points) {
     points.emplace_back(point.bytes, point.*end > 0 ? point.*end : point.ns);
@@ -25,7 +25,7 @@ CostModel refitted(const Calibration& calibration, Nanoseconds CalibrationPoint:
   return fit_cost(points).cost;
 }
 
-Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::*end) {
+Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::* end) {
   Profile profile = set.costs.profile;
   const LinkWaits waits = set.asked.waits().value_or(LinkWaits{});
   const std::string compressor = label_of(set.asked.compressor);

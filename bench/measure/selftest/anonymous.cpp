@@ -39,7 +39,7 @@ std::string replace_matches(const std::string& text, const std::string& pattern,
 std::string whole_word(const std::string& name) {
   std::string pattern = "(^|[^[:alnum:]])(";
   for (const char letter : name) {
-    if (std::string_view(R"(.[\()*+?{|^$)").find(letter) != std::string_view::npos) pattern += '\\';
+    if (std::string_view(R"(.[\()*+?{|^$)").contains(letter)) pattern += '\\';
     pattern += letter;
   }
   return pattern + ")([^[:alnum:]]|$)";

@@ -20,7 +20,7 @@ namespace {
 // When the report goes to a file, the terminal or the job's error log would show a failure without
 // a cause.
 void repeat_problems_if_redirected(const CheckRecord& record) {
-  struct stat output {};
+  struct stat output{};
   if (fstat(fileno(standard_output()), &output) != 0 || !S_ISREG(output.st_mode)) return;
   for (const Finding& finding : record.findings) {
     if (finding.must_fix) fmt::print(stderr, "mergewise: {}\n", finding.sentence());

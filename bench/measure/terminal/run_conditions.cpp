@@ -63,8 +63,7 @@ std::string link_phrase(const std::vector<CaseRecord>& cases) {
 // The latency decides how many buckets pay, so the line has it unless `phrase` has given it.
 std::string with_latency(const std::string& phrase, const std::vector<CaseRecord>& cases) {
   const std::string latency = fitted_latency_text(cases);
-  if (latency.empty() || phrase.find(", " + latency + " of latency") != std::string::npos)
-    return phrase;
+  if (latency.empty() || phrase.contains(", " + latency + " of latency")) return phrase;
   const bool all_have_ratios = std::ranges::all_of(
       cases, [](const CaseRecord& record) { return record.job.ratio_fit.has_value(); });
   return fmt::format("{}, with {} of latency{}", phrase, latency,

@@ -23,7 +23,7 @@ enum class Cause { kSameAddress, kFamilies, kNoRoute, kRejected, kDropped, kNoDa
 
 Cause cause_of(const PathFailure& failure, const std::string& from, const std::string& to) {
   if (from == to) return Cause::kSameAddress;
-  if ((from.find(':') == std::string::npos) != (to.find(':') == std::string::npos)) {
+  if ((!from.contains(':')) != (!to.contains(':'))) {
     return Cause::kFamilies;
   }
   const bool silent = failure.error == 0 || failure.error == ETIMEDOUT;

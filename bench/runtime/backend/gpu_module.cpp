@@ -44,7 +44,7 @@ std::string missing_library(const std::string& reason) {
   const std::string missing = missing_library(reason);
   if (missing.empty()) {
     // A library from conda can need a newer libstdc++ than the one that this program has loaded.
-    const char* const fix = reason.find("libstdc++.so") == std::string::npos
+    const char* const fix = !reason.contains("libstdc++.so")
                                 ? "reinstall mergewise"
                                 : "name the directory of a newer libstdc++ in LD_LIBRARY_PATH";
     throw UnsupportedError(

@@ -27,7 +27,7 @@ void add_matches(std::vector<std::filesystem::path>& files, const std::string& d
                  const std::string& pattern) {
   std::string literal;
   for (const char letter : directory) {
-    if (std::string_view("*?[\\").find(letter) != std::string_view::npos) literal += '\\';
+    if (std::string_view("*?[\\").contains(letter)) literal += '\\';
     literal += letter;
   }
   glob_t matches{};

@@ -7,7 +7,6 @@
 #include <bit>
 
 #if defined(__x86_64__)
-#include <cpuid.h>
 #include <immintrin.h>
 #endif
 
@@ -75,19 +74,9 @@ __attribute__((target("avx2"))) std::size_t add_bfloat_avx2(std::uint16_t* sum,
   return i;
 }
 
-// This uses cpuid, because __builtin_cpu_supports() in clang 14 does not know F16C.
-bool has_avx2_and_f16c() {
-  unsigned a = 0;
-  unsigned b = 0;
-  unsigned c = 0;
-  unsigned d = 0;
-  return __builtin_cpu_supports("avx2") != 0 && __get_cpuid(1, &a, &b, &c, &d) != 0 &&
-         (c & bit_F16C) != 0;
-}
-
 std::size_t add_by_vectors(DType dtype, std::uint16_t* sum, const std::uint16_t* a,
                            const std::uint16_t* b, std::size_t count) {
-  static const bool kSupported = has_avx2_and_f16c();
+  static const bool kSupported = __builtin_cpu_supports("avx2") && __builtin_cpu_supports("f16c");
   if (!kSupported) return 0;
   return dtype == DType::kFloat16 ? add_half_avx2(sum, a, b, count)
                                   : add_bfloat_avx2(sum, a, b, count);

@@ -15,13 +15,13 @@
 namespace mergewise {
 
 template <typename T>
-requires std::is_trivially_copyable_v<T>
+  requires std::is_trivially_copyable_v<T>
 [[nodiscard]] std::string to_bytes(const std::vector<T>& values) {
   return {reinterpret_cast<const char*>(values.data()), values.size() * sizeof(T)};
 }
 
 template <typename T>
-requires std::is_trivially_copyable_v<T>
+  requires std::is_trivially_copyable_v<T>
 [[nodiscard]] std::vector<T> from_bytes(std::string_view bytes) {
   std::vector<T> values(bytes.size() / sizeof(T));
   bytes.copy(reinterpret_cast<char*>(values.data()), values.size() * sizeof(T));

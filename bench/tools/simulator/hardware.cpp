@@ -137,7 +137,7 @@ SimulatedNetwork network_of(const Cluster& described, const SimulateConfig& conf
   SimulatedNetwork network{changed_cluster(described, given, config, bandwidth)};
   const Cluster& cluster = network.cluster;
   if (!has_times(cluster)) network.gbps = line_gbps_of(cluster);
-  const auto assume = [&](std::string HardwareConfig::*flag, LinkKind other) {
+  const auto assume = [&](std::string HardwareConfig::* flag, LinkKind other) {
     if (!(given.*flag).empty()) return;
     HardwareConfig changed = given;
     changed.*flag = name_of(other);

@@ -80,8 +80,7 @@ class HostPrimitives {
 
   template <typename F>
   void for_each_element(const BucketView& bucket, const F& f) const {
-    for_each_element_of(
-        bucket, [](std::uint32_t) { return true; }, f);
+    for_each_element_of(bucket, [](std::uint32_t) { return true; }, f);
   }
 
   template <typename Wanted, typename F>
@@ -199,11 +198,9 @@ class HostPrimitives {
         tile.load_raw(from, begin, size, found);
         std::byte* const to = halves + 2 * begin;
         if (exact) {
-          narrow<Format>(
-              tile.value, size, [=](auto x) { return x * (1 / ranks); }, to);
+          narrow<Format>(tile.value, size, [=](auto x) { return x * (1 / ranks); }, to);
         } else {
-          narrow<Format>(
-              tile.value, size, [=](auto x) { return x / ranks; }, to);
+          narrow<Format>(tile.value, size, [=](auto x) { return x / ranks; }, to);
         }
         if (state == nullptr) return;
         widen<Format>(to, size, restored.value);

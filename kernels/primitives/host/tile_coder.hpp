@@ -51,8 +51,7 @@ class TileCoder {
           draws[i] = random_bits.from(i / 64 * 64) >> i % 64 & 1U;
         code(tile.value + j, size, scale, of_draws, codes_.code + j);
       } else {
-        code(
-            tile.value + j, size, scale, [](std::size_t) { return 0U; }, codes_.code + j);
+        code(tile.value + j, size, scale, [](std::size_t) { return 0U; }, codes_.code + j);
       }
     }
   }

@@ -78,11 +78,8 @@ TEST(HostBlocksCapi, RejectsACallThatDoesNotFit) {
   EXPECT_THAT(error_of(ReduceBlocks{.share = 2}), HasSubstr("[2, 3)"));
   EXPECT_THAT(error_of(ReduceBlocks{.inputs = 0}), HasSubstr("0 inputs"));
   Message memory(4096);
-  EXPECT_THAT(
-      [&] {
-        HostBlocks{}.decode(job.layout(), {&memory[8], &memory[1024]});
-      },
-      testing::ThrowsMessage<InputError>(HasSubstr("aligned to 16")));
+  EXPECT_THAT([&] { HostBlocks{}.decode(job.layout(), {&memory[8], &memory[1024]}); },
+              testing::ThrowsMessage<InputError>(HasSubstr("aligned to 16")));
   MwBlocks* blocks = nullptr;
   EXPECT_EQ(mw_blocks_open(3, 1, 0, nullptr, nullptr, &blocks), 1);
   EXPECT_THAT(mw_error(), HasSubstr("expected 8 or 4"));

@@ -32,11 +32,8 @@ TEST(CudaCompressors, SayThatThereIsNoDevice) {
   const auto compressor = make("topk");
   const BucketLayout bucket(0, {8});
   Floats memory = no_memory(*compressor, bucket);
-  EXPECT_THAT(
-      [&] {
-        (void)message_of(*compressor, bucket, {0, 0, 1}, Floats(8), memory);
-      },
-      testing::ThrowsMessage<BackendError>(testing::HasSubstr("kernel set_facts")));
+  EXPECT_THAT([&] { (void)message_of(*compressor, bucket, {0, 0, 1}, Floats(8), memory); },
+              testing::ThrowsMessage<BackendError>(testing::HasSubstr("kernel set_facts")));
 }
 
 }  // namespace

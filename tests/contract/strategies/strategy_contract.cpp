@@ -223,7 +223,7 @@ TEST_P(StrategyContract, MissingCostOfACollectiveIsAnErrorThatNamesBoth) {
   profile.all_reduce = profile.all_gather = profile.reduce_scatter = std::nullopt;
   std::set<std::string> named;
   const auto give = [&](const std::string& message, const char* collective, auto member) {
-    if (message.find(quoted(collective)) == std::string::npos) return;
+    if (!message.contains(quoted(collective))) return;
     EXPECT_TRUE(named.insert(collective).second) << collective << " is there: " << message;
     profile.*member = complete.*member;
   };
@@ -352,7 +352,7 @@ TEST(StrategyContracts, HoldForEveryRegisteredStrategy) {
   for (int i = 0; i < unit.total_test_suite_count(); ++i) {
     const auto& suite = *unit.GetTestSuite(i);
     const std::string name = suite.name();
-    if (name.find("/StrategyContract") == std::string::npos) continue;
+    if (!name.contains("/StrategyContract")) continue;
     std::string value = suite.GetTestInfo(0)->value_param();
     value.erase(0, 1).pop_back();  // printed in quotes
     instantiated.insert(value);

@@ -40,7 +40,7 @@ def mock_cuda(cuda_headers, tmp_path_factory):
     subprocess.run(
         [
             os.environ.get("CXX", "c++"),
-            "-std=c++20",
+            "-std=c++23",
             "-O2",
             "-shared",
             "-fPIC",

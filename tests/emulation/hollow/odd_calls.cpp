@@ -75,46 +75,38 @@ Calls calls_that_connect() {
 
 Calls calls_that_communicate() {
   constexpr int kUnknown = 15;
-  return {{"an all-reduce", [](Rank own) { return own.all_reduce(); }},
-          {"no elements", [](Rank own) { return own.all_reduce(0); }},
-          {"no elements at null",
-           [](Rank own) {
-             return Rank{own.comm, own.stream}.all_reduce(0);
-           }},
-          {"elements at null",
-           [](Rank own) {
-             return Rank{own.comm, own.stream}.all_reduce();
-           }},
-          {"the host's memory",
-           [](Rank own) {
-             std::array<float, 8> host{};
-             return Rank{own.comm, own.stream, host.data()}.all_reduce();
-           }},
-          {"no communicator",
-           [](Rank own) {
-             return Rank{nullptr, own.stream, own.memory}.all_reduce();
-           }},
-          {"an unknown type", [](Rank own) { return own.all_reduce(8, kUnknown); }},
-          {"an unknown operation", [](Rank own) { return own.all_reduce(8, ncclFloat32, 7); }},
-          {"a root beyond the last rank",
-           [](Rank own) {
-             return ncclBroadcast(own.memory, own.memory, 8, ncclUint8, 1, own.comm, own.stream);
-           }},
-          {"a negative root",
-           [](Rank own) {
-             return ncclReduce(own.memory, own.memory, 8, ncclUint8, ncclSum, -1, own.comm,
-                               own.stream);
-           }},
-          {"the end of no group", [](Rank) { return ncclGroupEnd(); }},
-          {"an empty group", [](Rank) { return ncclGroupStart(), ncclGroupEnd(); }},
-          {"the end of a group with a wrong call",
-           [](Rank own) { return ncclGroupStart(), own.all_reduce(8, kUnknown), ncclGroupEnd(); }},
-          {"bytes to itself", [](Rank own) { return own.exchange(ncclUint8, 0); }},
-          {"floats to itself", [](Rank own) { return own.exchange(ncclFloat32, 0); }},
-          {"a peer beyond the last rank", [](Rank own) { return own.exchange(ncclUint8, 1); }},
-          {"a send without its receive",
-           [](Rank own) { return ncclSend(own.memory, 8, ncclUint8, 0, own.comm, own.stream); }},
-          {"freeing null", [](Rank) { return ncclMemFree(nullptr); }}};
+  return {
+      {"an all-reduce", [](Rank own) { return own.all_reduce(); }},
+      {"no elements", [](Rank own) { return own.all_reduce(0); }},
+      {"no elements at null", [](Rank own) { return Rank{own.comm, own.stream}.all_reduce(0); }},
+      {"elements at null", [](Rank own) { return Rank{own.comm, own.stream}.all_reduce(); }},
+      {"the host's memory",
+       [](Rank own) {
+         std::array<float, 8> host{};
+         return Rank{own.comm, own.stream, host.data()}.all_reduce();
+       }},
+      {"no communicator",
+       [](Rank own) { return Rank{nullptr, own.stream, own.memory}.all_reduce(); }},
+      {"an unknown type", [](Rank own) { return own.all_reduce(8, kUnknown); }},
+      {"an unknown operation", [](Rank own) { return own.all_reduce(8, ncclFloat32, 7); }},
+      {"a root beyond the last rank",
+       [](Rank own) {
+         return ncclBroadcast(own.memory, own.memory, 8, ncclUint8, 1, own.comm, own.stream);
+       }},
+      {"a negative root",
+       [](Rank own) {
+         return ncclReduce(own.memory, own.memory, 8, ncclUint8, ncclSum, -1, own.comm, own.stream);
+       }},
+      {"the end of no group", [](Rank) { return ncclGroupEnd(); }},
+      {"an empty group", [](Rank) { return ncclGroupStart(), ncclGroupEnd(); }},
+      {"the end of a group with a wrong call",
+       [](Rank own) { return ncclGroupStart(), own.all_reduce(8, kUnknown), ncclGroupEnd(); }},
+      {"bytes to itself", [](Rank own) { return own.exchange(ncclUint8, 0); }},
+      {"floats to itself", [](Rank own) { return own.exchange(ncclFloat32, 0); }},
+      {"a peer beyond the last rank", [](Rank own) { return own.exchange(ncclUint8, 1); }},
+      {"a send without its receive",
+       [](Rank own) { return ncclSend(own.memory, 8, ncclUint8, 0, own.comm, own.stream); }},
+      {"freeing null", [](Rank) { return ncclMemFree(nullptr); }}};
 }
 
 }  // namespace

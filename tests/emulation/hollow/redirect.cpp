@@ -64,7 +64,7 @@ void redirect_function(const char* name, char* address, std::size_t size) {
   libraries().names[address] = name;
   const std::string_view text = name;
   // A name with a dot is a part that the compiler split off another function.
-  if (text.find('.') != std::string_view::npos) return;
+  if (text.contains('.')) return;
   if (!text.starts_with("cuda") && !text.starts_with("__cuda")) return;
   if (void* const ours = entry_named(text)) {
     write_jump(address, ours);

@@ -17,15 +17,13 @@ fake_cuda::Job moving(double bytes) { return {{}, {.bytes = bytes}}; }
 }  // namespace
 
 std::optional<Stamp> duration_of_wait(std::string_view name, void** arguments) {
-  if (name.find("occupy_kernel") == std::string_view::npos) return std::nullopt;
+  if (!name.contains("occupy_kernel")) return std::nullopt;
   return kernel_argument<Stamp>(arguments, 3);
 }
 
 fake_cuda::Job timed_job(std::string_view name, const dim3& grid, const dim3& block,
                          void** arguments) {
-  const auto is = [name](std::string_view part) {
-    return name.find(part) != std::string_view::npos;
-  };
+  const auto is = [name](std::string_view part) { return name.contains(part); };
   if (is("sweep_tiles"))
     return moving(8 * static_cast<double>(kernel_argument<MemorySweep>(arguments, 0).floats));
   if (is("gather_rows") || is("add_rows")) {

@@ -117,7 +117,7 @@ class Machine {
       drop_waits(kind == "compute_never_waits");
     } else if (kind.starts_with("hang:") || kind.starts_with("crash:")) {
       fake_cuda::state().observer = [kind](const fake_cuda::Call& call) {
-        if (call.name.find(kind.substr(kind.find(':') + 1)) == std::string::npos) return;
+        if (!call.name.contains(kind.substr(kind.find(':') + 1))) return;
         const bool hangs = kind.starts_with("hang:");
         // Stopped at once, rank 0 may not yet have released the others from a barrier. They would
         // then report it as stalled, and never reach this call.

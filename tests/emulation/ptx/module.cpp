@@ -154,7 +154,7 @@ Kernel Module::decode(const std::string& name) const {
   }
   for (const std::string& declaration : shared_) {
     const Variable variable = parse_variable(declaration);
-    if (entry.find(variable.name) != std::string_view::npos) decoder.add_shared(variable);
+    if (entry.contains(variable.name)) decoder.add_shared(variable);
   }
   for (const std::string_view statement : statements_of(entry.substr(entry.find('{'))))
     decoder.add(statement);

@@ -86,7 +86,7 @@ void enqueue_launch(const Kernel& kernel, const Configuration& shape, void** arg
   launch.dynamic_shared_bytes = shape.shared_bytes;
   launch.reverse = setting("PTX_ORDER") == "reverse";
   // The blocks of a pass over memory overwrite each other's results, which nothing depends on.
-  const bool races_on_purpose = kernel.name.find("sweep_tiles") != std::string::npos;
+  const bool races_on_purpose = kernel.name.contains("sweep_tiles");
   launch.find_races = setting("PTX_RACES") != "0" && !races_on_purpose;
   launch.parameters.resize(kernel.parameter_bytes);
   for (const Kernel::Parameter& parameter : kernel.parameters) {

@@ -153,8 +153,8 @@ concept SimtInteger =
     std::is_same_v<T, int> || std::is_same_v<T, unsigned> || std::is_same_v<T, unsigned long long>;
 
 template <typename T>
-requires SimtInteger<T> || std::is_same_v<T, float> T atomicAdd(T* address,
-                                                                std::type_identity_t<T> value) {
+  requires SimtInteger<T> || std::is_same_v<T, float>
+T atomicAdd(T* address, std::type_identity_t<T> value) {
   return mergewise::simt::atomic_update(address,
                                         [value](T old) { return static_cast<T>(old + value); });
 }

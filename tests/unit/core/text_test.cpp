@@ -10,6 +10,8 @@
 namespace mergewise {
 namespace {
 
+using std::string_literals::operator""s;
+
 using ::testing::HasSubstr;
 
 const std::vector<std::string>& strategies() {
@@ -86,7 +88,7 @@ TEST(Excerpt, KeepsShortText) {
 }
 
 TEST(Excerpt, EscapesControlCharacters) {
-  EXPECT_EQ(excerpt(std::string("a\tb\nc\x01\x7f", 7)), "a\\tb\\nc\\x01\\x7f");
+  EXPECT_EQ(excerpt("a\tb\nc\x01\x7f"s), "a\\tb\\nc\\x01\\x7f");
 }
 
 TEST(Excerpt, CutsLongText) {

@@ -111,9 +111,7 @@ TEST(CostsOf, FallsBackToAFlatRingWhereThatIsCheaper) {
 
 TEST(CostsOf, RefusesANodeThatIsPartlyFilled) {
   EXPECT_THAT(
-      [] {
-        (void)costs_of(boxes(8, {1, 1, 0}, {1, 1, 0}), 12);
-      },
+      [] { (void)costs_of(boxes(8, {1, 1, 0}, {1, 1, 0}), 12); },
       ThrowsMessage<InputError>(AllOf(HasSubstr("'flat' has 8 GPUs per node"),
                                       HasSubstr("12 ranks would leave a node partly empty"))));
   EXPECT_THROW((void)costs_of(flat({1, 1, 0}), 0), InputError);

@@ -61,11 +61,8 @@ TEST(Compressors, AllIsEachOfThemOnce) {
   const auto all = parse_compressors({"all"});
   EXPECT_EQ(all.size(), compressor_ids().size() - 1) << "none costs nothing";
   EXPECT_EQ(parse_compressors({"topk", "topk,density=0.5"}).size(), 2U);
-  EXPECT_THAT(
-      [] {
-        (void)parse_compressors({"topk", "topk,density=1e-3"});
-      },
-      ThrowsMessage<InputError>(HasSubstr("given twice")));
+  EXPECT_THAT([] { (void)parse_compressors({"topk", "topk,density=1e-3"}); },
+              ThrowsMessage<InputError>(HasSubstr("given twice")));
 }
 
 TEST(Compressors, AConfigIsRefusedWhereOptionsDoNotGoTogether) {

@@ -56,19 +56,13 @@ TEST(MergePlan, RejectsTensorInNoGroup) {
 }
 
 TEST(MergePlan, RejectsMissingTensorsAtTheEnd) {
-  EXPECT_THAT(
-      [] {
-        check(plan_from_ends("ddp", {2, 3}), 4);
-      },
-      ThrowsMessage<InputError>(HasSubstr("end at tensor 3, expected all 4")));
+  EXPECT_THAT([] { check(plan_from_ends("ddp", {2, 3}), 4); },
+              ThrowsMessage<InputError>(HasSubstr("end at tensor 3, expected all 4")));
 }
 
 TEST(MergePlan, RejectsTensorsThatDoNotExist) {
-  EXPECT_THAT(
-      [] {
-        check(plan_from_ends("ddp", {2, 5}), 4);
-      },
-      ThrowsMessage<InputError>(HasSubstr("ends at 5, but there are only 4")));
+  EXPECT_THAT([] { check(plan_from_ends("ddp", {2, 5}), 4); },
+              ThrowsMessage<InputError>(HasSubstr("ends at 5, but there are only 4")));
 }
 
 TEST(MergePlan, RejectsEmptyAndBackwardGroups) {

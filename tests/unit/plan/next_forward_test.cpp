@@ -268,11 +268,8 @@ TEST(Chunks, EachPayTheirStartUp) {
 TEST(Chunks, AreNotTooMany) {
   Profile profile = example();
   profile.tensors[0].bytes = Bytes{1} << 40;
-  EXPECT_THAT(
-      [&] {
-        static_cast<void>(predict(TimeModel(profile), chunked({1, 2, 3}, 16, 16)));
-      },
-      ThrowsMessage<InputError>(HasSubstr("choose a larger partition")));
+  EXPECT_THAT([&] { static_cast<void>(predict(TimeModel(profile), chunked({1, 2, 3}, 16, 16))); },
+              ThrowsMessage<InputError>(HasSubstr("choose a larger partition")));
 }
 
 TEST(Chunks, NeedDenseGradientsAndTheCostOfTheirCollective) {

@@ -26,11 +26,13 @@ RunConfig config_with_all_keys() {
   config.compute.convolutions = ConvolutionMode::kGemm;
   config.compute.simulated_compressors = true;
   config.compute.compressor_costs = "{}";
-  config.link.emplace().ranks = 2;
+  config.link = RunKeys::Link{};
+  config.link->ranks = 2;
   config.link->only_on_one_host = true;
   config.link->only_on_one_gpu = true;
   config.link->follows_batch = true;
-  config.nccl_sweep = {config.nccl.emplace()};
+  config.nccl = RunKeys::Nccl{};
+  config.nccl_sweep = {*config.nccl};
   config.search = SearchMode::kModel;
   config.ratio_rule = {1, 1, true};
   return config;

@@ -106,7 +106,7 @@ TEST(WriteFile, GivesTheUsualPermissions) {
   const mode_t mask = ::umask(022);
   write_file(directory.path() / "result.json", "{}");
   ::umask(mask);
-  struct stat status {};
+  struct stat status{};
   ASSERT_EQ(::stat((directory.path() / "result.json").c_str(), &status), 0);
   EXPECT_EQ(status.st_mode & 0777, 0644U);
 }

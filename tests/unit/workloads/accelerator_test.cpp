@@ -144,7 +144,7 @@ TEST_F(AcceleratorFile, RefusesABaseThatIsUnknownOrItself) {
 TEST(Accelerator, IsNotScaledToTrainingsOfAnotherCard) {
   const Accelerator device = load_accelerator("a100", kShipped);
   for (const PublishedThroughput& published : device.throughput) {
-    const bool other_card = published.source.find("PCIe") != std::string::npos;
+    const bool other_card = published.source.contains("PCIe");
     EXPECT_EQ(published.compare_only, other_card) << published.source;
   }
   EXPECT_THAT(make_workload(build_model("inception_v3"), 224, device).times_from,

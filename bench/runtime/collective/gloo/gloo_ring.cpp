@@ -206,8 +206,7 @@ void GlooRing::run(const char* name, std::size_t count, const char* of_what,
     collective();
   } catch (const std::exception& error) {
     // Gloo has one type of exception for a timeout and for a closed connection.
-    const bool timed_out =
-        std::string_view(error.what()).find("Timed out") != std::string_view::npos;
+    const bool timed_out = std::string_view(error.what()).contains("Timed out");
     if (timed_out) *timed_out_ = TimedOut::kGloo;
     const std::string why =
         timed_out
@@ -358,7 +357,7 @@ void GlooRing::run_all_to_all(const std::byte* from, std::byte* to,
   const std::uint64_t slot = gloo::Slot::build(kAllToAllSlotPrefix, 0);
   const auto peer_at = [this](int step) { return (rank_ + step + ranks_) % ranks_; };
   const auto bytes_at = [&](int step) { return peers[static_cast<std::size_t>(peer_at(step))]; };
-  const auto segment = [&](int step, Shard PeerBytes::*way, std::size_t turn) {
+  const auto segment = [&](int step, Shard PeerBytes::* way, std::size_t turn) {
     return segment_of(bytes_at(step).*way, turn,
                       on_this_host_[static_cast<std::size_t>(peer_at(step))]);
   };

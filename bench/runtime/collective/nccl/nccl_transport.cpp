@@ -140,7 +140,7 @@ class DebugLog {
     // Such a line ends with "via P2P/CUMEM", "via SHM/direct/direct" or "via NET/IB/0/GDRDMA".
     const std::string_view path = text_after(text_after(line, "NCCL INFO Channel "), " via ");
     if (!path.empty()) paths_.emplace(path.substr(0, path.find('/')));
-    if (path.find("/GDRDMA") != std::string_view::npos) paths_.emplace("GDRDMA");
+    if (path.contains("/GDRDMA")) paths_.emplace("GDRDMA");
 
     DebugLevel level = DebugLevel::kInfo;
     if (!text_after(line, "NCCL version ").empty()) level = DebugLevel::kVersion;

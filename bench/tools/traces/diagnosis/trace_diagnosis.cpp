@@ -74,8 +74,7 @@ void TraceFindings::summarize() {
   const std::string ranks = run_.world_size ? fmt::format("{} of {}", run_.ranks.size(),
                                                           counted(*run_.world_size, "rank"))
                                             : counted(std::ssize(run_.ranks), "rank");
-  const bool other = rank_.backend.find("ccl") != std::string::npos &&
-                     rank_.backend.find("nccl") == std::string::npos;
+  const bool other = rank_.backend.contains("ccl") && !rank_.backend.contains("nccl");
   const std::string backend = rank_.gloo ? "Gloo" : other ? excerpt(rank_.backend) : "NCCL or RCCL";
   std::string& summary = diagnosis_.summary;
   if (run_.step_count() == 0) {

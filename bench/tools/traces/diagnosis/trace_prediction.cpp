@@ -33,7 +33,7 @@ Nanoseconds computed_by(const TracedStep& step, Nanoseconds at) {
 /// `list` is the tensors or the buckets, of which all steps have equally many.
 template <typename Ready>
 Profile profile_of_steps(const std::vector<const TracedStep*>& steps,
-                         std::vector<Ready> TracedStep::*list, const RankTrace& rank) {
+                         std::vector<Ready> TracedStep::* list, const RankTrace& rank) {
   const auto typical = [&](auto value) {
     std::vector<Nanoseconds> values;
     for (const TracedStep* step : steps) values.push_back(value(*step));

@@ -11,9 +11,7 @@ namespace {
 
 constexpr std::string_view kModule = "nn.Module: ";
 
-bool contains(std::string_view text, std::string_view part) {
-  return text.find(part) != std::string_view::npos;
-}
+bool contains(std::string_view text, std::string_view part) { return text.contains(part); }
 
 /// NCCL's, Gloo's and torch.distributed's operations, annotations and kernels.
 bool is_collective(std::string_view name) {

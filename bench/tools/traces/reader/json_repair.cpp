@@ -110,7 +110,7 @@ bool RepairedTrace::is_word(std::size_t at, std::string_view word) {
 }
 
 bool RepairedTrace::is_one_of(std::size_t at, std::string_view bytes) {
-  return bytes.find(static_cast<char>(file_.peek(at))) != std::string_view::npos;
+  return bytes.contains(static_cast<char>(file_.peek(at)));
 }
 
 std::size_t RepairedTrace::after_blanks(std::size_t at) {

@@ -38,7 +38,7 @@ bool is_sqlite(const std::filesystem::path& file) { return head_of(file, 6) == "
 /// The timeline of a run begins by naming its two lanes, which no profiler does.
 bool is_timeline_of_a_run(const std::filesystem::path& file) {
   const std::string head = head_of(file, 4096);
-  const auto has = [&](const char* name) { return head.find(name) != std::string::npos; };
+  const auto has = [&](const char* name) { return head.contains(name); };
   return has(R"("thread_name")") && has(R"("compute")") && has(R"("communication")");
 }
 
@@ -54,7 +54,7 @@ std::string why_profile_not_diagnosable(const RankTrace& rank) {
 
 std::string why_no_collectives(const RankTrace& rank) {
   const std::string backend = as_id(rank.backend);
-  const auto uses = [&](const char* name) { return backend.find(name) != std::string::npos; };
+  const auto uses = [&](const char* name) { return backend.contains(name); };
   if (rank.world_size == 1) {
     return "has no collectives, because its run has one rank: record a run with two or more";
   }

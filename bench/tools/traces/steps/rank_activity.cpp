@@ -21,10 +21,10 @@ std::string collective_name(std::string_view text) {
 /// The rest of such a kernel's name does not tell which collective it runs.
 bool is_collective_kernel(const TraceEvent& event) {
   std::string_view name = event.name;
-  if (!event.collective.empty() && name.find("ccl") != std::string_view::npos) return true;
+  if (!event.collective.empty() && name.contains("ccl")) return true;
   if (name.starts_with("void ")) name.remove_prefix(5);
   return (name.starts_with("nccl") || name.starts_with("rccl") || name.starts_with("msccl")) &&
-         name.substr(0, name.find_first_of("(<")).find("Kernel") != std::string_view::npos;
+         name.substr(0, name.find_first_of("(<")).contains("Kernel");
 }
 
 /// 0 where the event has no shapes.
@@ -201,8 +201,8 @@ void ActivityCollector::add_timed(const TraceEvent& event) {
     if (event.correlation >= 0) rank.launches.push_back({event.correlation, {span.thread, start}});
     if (event.category == "autograd_runtime") rank.autograd_threads.insert(span.thread);
     if (waits_for_device(event.name)) rank.syncs.push_back(span);
-    if (event.name.find("LaunchKernel") != std::string::npos) rank.kernel_launches.push_back(start);
-    if (event.name.find("GraphLaunch") != std::string::npos) rank.graphs = true;
+    if (event.name.contains("LaunchKernel")) rank.kernel_launches.push_back(start);
+    if (event.name.contains("GraphLaunch")) rank.graphs = true;
   }
 }
 

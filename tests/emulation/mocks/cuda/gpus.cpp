@@ -53,8 +53,8 @@ void enqueue_kernel(const std::string& name, const dim3& grid, const dim3& block
     result(cudaErrorUnsupportedPtxVersion);
     return;
   }
-  if (state().trouble == "lost_holds" && name.find("hold_kernel") != std::string::npos) return;
-  if (state().trouble == "lost_decodes" && name.find("decode") != std::string::npos) return;
+  if (state().trouble == "lost_holds" && name.contains("hold_kernel")) return;
+  if (state().trouble == "lost_decodes" && name.contains("decode")) return;
   if (!valid) {
     result(cudaErrorInvalidConfiguration);
     return;

@@ -77,7 +77,8 @@ bool ProcessRanks::send_and_receive(const Requests& requests) try {
   for (const Request& request : requests) {
     PeerBytes& peer = peers.at(static_cast<std::size_t>(request.root));
     const bool sends = request.function == Function::kSend;
-    (sends ? peer.sent : peer.received) = {data.size(), request.count};
+    Shard& shard = sends ? peer.sent : peer.received;
+    shard = {.begin = data.size(), .count = request.count};
     data.resize(data.size() + request.count);
     if (sends) std::copy_n(request.send, request.count, data.data() + peer.sent.begin);
   }

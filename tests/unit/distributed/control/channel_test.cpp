@@ -14,6 +14,8 @@
 namespace mergewise::detail {
 namespace {
 
+using std::string_literals::operator""s;
+
 struct Ends {
   Channel a;
   Channel b;
@@ -42,7 +44,7 @@ TEST(Channel, DeliversMessagesInOrder) {
 TEST(Channel, AssemblesAMessageByteByByte) {
   auto [raw, other] = socket_pair();
   Channel channel(std::move(other));
-  const std::string frame("\x03\x00\x00\x00\x05xyz", 8);
+  const std::string frame = "\x03\x00\x00\x00\x05xyz"s;
   for (std::size_t i = 0; i < frame.size(); ++i) {
     EXPECT_FALSE(channel.next());
     ASSERT_EQ(write(raw.get(), &frame[i], 1), 1);
@@ -80,7 +82,7 @@ TEST(Channel, KeepsMessagesThatCameBeforeTheEnd) {
 TEST(Channel, RejectsALengthAboveTheLimit) {
   auto [raw, other] = socket_pair();
   Channel channel(std::move(other), 100);
-  const std::string frame("\x65\x00\x00\x00\x05", 5);
+  const std::string frame = "\x65\x00\x00\x00\x05"s;
   ASSERT_EQ(write(raw.get(), frame.data(), frame.size()), 5);
   ASSERT_TRUE(channel.receive());
   EXPECT_THROW((void)channel.next(), BackendError);

@@ -19,6 +19,8 @@
 namespace mergewise {
 namespace {
 
+using std::string_literals::operator""s;
+
 using testing::HasSubstr;
 using testing::ThrowsMessage;
 
@@ -71,8 +73,8 @@ TEST_P(ControlPlaneOfRanks, EachRankLearnsTheAddressThatItOffered) {
 
 TEST_P(ControlPlaneOfRanks, BroadcastsWhatRank0Has) {
   run_ranks(GetParam(), [](ControlPlane& control) {
-    const std::string mine = control.rank() == 0 ? std::string("a\0b", 3) : "something else";
-    EXPECT_EQ(control.broadcast(mine), std::string("a\0b", 3));
+    const std::string mine = control.rank() == 0 ? "a\0b"s : "something else";
+    EXPECT_EQ(control.broadcast(mine), "a\0b"s);
     EXPECT_EQ(control.broadcast(""), "");
   });
 }

@@ -142,11 +142,8 @@ TEST(RankIdentity, TasksThatInheritedThePortOfAPtyAreRanks) {
 TEST(RankIdentity, IsNotAloneUnderALauncherThatGivesNoSize) {
   for (const char* name :
        {"PET_NNODES", "PALS_RANKID", "PMIX_RANK", "ALPS_APP_PE", "HOROVOD_RANK"}) {
-    EXPECT_THAT(
-        [&] {
-          find({{name, "2"}});
-        },
-        ThrowsMessage<InputError>(AllOf(HasSubstr(name), HasSubstr("start it as"))));
+    EXPECT_THAT([&] { find({{name, "2"}}); },
+                ThrowsMessage<InputError>(AllOf(HasSubstr(name), HasSubstr("start it as"))));
     expect(find({{name, "2"}, {"RANK", "1"}, {"WORLD_SIZE", "2"}}), 1, 2, 1, "RANK");
   }
   expect(find({{"PET_NNODES", "1"}}), 0, 1, 0, "alone");
@@ -197,39 +194,21 @@ TEST(RankIdentity, RejectsARankThatNoNestingExplains) {
 }
 
 TEST(RankIdentity, RejectsHalfAnIdentity) {
-  EXPECT_THAT(
-      [] {
-        find({{"RANK", "1"}});
-      },
-      ThrowsMessage<InputError>(AllOf(HasSubstr("RANK"), HasSubstr("WORLD_SIZE"))));
-  EXPECT_THAT(
-      [] {
-        find({{"WORLD_SIZE", "2"}});
-      },
-      ThrowsMessage<InputError>(HasSubstr("WORLD_SIZE is set without RANK")));
-  EXPECT_THAT(
-      [] {
-        find({}, {1, {}, {}});
-      },
-      ThrowsMessage<InputError>(HasSubstr("--rank is given without --world-size")));
-  EXPECT_THAT(
-      [] {
-        find({}, {{}, 4, {}});
-      },
-      ThrowsMessage<InputError>(HasSubstr("--world-size is given without --rank")));
-  EXPECT_THAT(
-      [] {
-        find({}, {{}, {}, 0});
-      },
-      ThrowsMessage<InputError>(HasSubstr("--local-rank is given without --rank")));
+  EXPECT_THAT([] { find({{"RANK", "1"}}); },
+              ThrowsMessage<InputError>(AllOf(HasSubstr("RANK"), HasSubstr("WORLD_SIZE"))));
+  EXPECT_THAT([] { find({{"WORLD_SIZE", "2"}}); },
+              ThrowsMessage<InputError>(HasSubstr("WORLD_SIZE is set without RANK")));
+  EXPECT_THAT([] { find({}, {1, {}, {}}); },
+              ThrowsMessage<InputError>(HasSubstr("--rank is given without --world-size")));
+  EXPECT_THAT([] { find({}, {{}, 4, {}}); },
+              ThrowsMessage<InputError>(HasSubstr("--world-size is given without --rank")));
+  EXPECT_THAT([] { find({}, {{}, {}, 0}); },
+              ThrowsMessage<InputError>(HasSubstr("--local-rank is given without --rank")));
 }
 
 TEST(RankIdentity, RejectsAnImpossibleOne) {
-  EXPECT_THAT(
-      [] {
-        find({{"RANK", "4"}, {"WORLD_SIZE", "4"}});
-      },
-      ThrowsMessage<InputError>(HasSubstr("RANK is 4 and WORLD_SIZE is 4")));
+  EXPECT_THAT([] { find({{"RANK", "4"}, {"WORLD_SIZE", "4"}}); },
+              ThrowsMessage<InputError>(HasSubstr("RANK is 4 and WORLD_SIZE is 4")));
   EXPECT_THAT([] { find({}, {-1, 4, {}}); }, ThrowsMessage<InputError>(HasSubstr("--rank is -1")));
   EXPECT_THAT([] { find({}, {0, 0, {}}); }, ThrowsMessage<InputError>(HasSubstr("is 0")));
   EXPECT_THAT([] { find({}, {0, 1, -2}); }, ThrowsMessage<InputError>(HasSubstr("-2")));
@@ -237,11 +216,8 @@ TEST(RankIdentity, RejectsAnImpossibleOne) {
 
 TEST(RankIdentity, RejectsWhatIsNoNumber) {
   for (const char* rank : {"one", "", "1x", "-1", " 1", "99999999999999999999"}) {
-    EXPECT_THAT(
-        [&] {
-          find({{"RANK", rank}, {"WORLD_SIZE", "2"}});
-        },
-        ThrowsMessage<InputError>(HasSubstr("RANK='" + std::string(rank) + "'")));
+    EXPECT_THAT([&] { find({{"RANK", rank}, {"WORLD_SIZE", "2"}}); },
+                ThrowsMessage<InputError>(HasSubstr("RANK='" + std::string(rank) + "'")));
   }
 }
 

@@ -13,12 +13,13 @@
 namespace mergewise::detail {
 namespace {
 
+using std::string_literals::operator""s;
+
 TEST(Message, FieldsComeBackAsWritten) {
-  const std::string bytes =
-      Writer().number(-1).text(std::string("a\0b", 3)).number(INT64_MAX).text("").take();
+  const std::string bytes = Writer().number(-1).text("a\0b"s).number(INT64_MAX).text("").take();
   Reader reader(bytes);
   EXPECT_EQ(reader.number(), -1);
-  EXPECT_EQ(reader.text(), std::string("a\0b", 3));
+  EXPECT_EQ(reader.text(), "a\0b"s);
   EXPECT_EQ(reader.number(), INT64_MAX);
   EXPECT_EQ(reader.text(), "");
   EXPECT_THROW(reader.number(), BackendError);

@@ -159,7 +159,7 @@ using PtxInstruction = testing::TestWithParam<std::string>;
 TEST_P(PtxInstruction, GivesWhatTheIsaSays) {
   const std::string name = instruction_of(GetParam());
   std::string rest = GetParam().substr(name.size() + 1) + " |";
-  while (rest.find('#') != std::string::npos) rest.replace(rest.find('#'), 1, name);
+  while (rest.contains('#')) rest.replace(rest.find('#'), 1, name);
   for (; !rest.empty(); rest.erase(0, rest.find(" |") + 2)) {
     const std::size_t arrow = rest.find(" => ");
     const auto words = split(std::string_view(rest).substr(arrow), " ");

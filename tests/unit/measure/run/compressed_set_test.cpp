@@ -50,8 +50,8 @@ std::vector<Collective> collectives_of(const std::vector<ChoiceConfig>& strategi
   RankGroup group;
   group.ranks = 4;
   std::vector<Collective> all;
-  for (const auto& needed : needed_collectives({config, {{workload, {}}}}, group, 4400))
-    all.push_back(needed.collective);
+  const auto needed = needed_collectives({config, {{workload, {}}}}, group, 4400);
+  for (const auto& one : needed) all.push_back(one.collective);
   return all;
 }
 
@@ -88,11 +88,8 @@ TEST(CompressedSet, AStrategyThatSendsDenseGradientsOnlyIsLeftOutWithTheReason) 
 TEST(CompressedSet, ACostThatIsMissingIsAnErrorStill) {
   CollectiveCosts known = costs();
   known.all_gather.reset();
-  EXPECT_THAT(
-      [&] {
-        compressed_set(kTopk, {{"single", {}}}, 1, known);
-      },
-      ::testing::ThrowsMessage<UnsupportedError>(HasSubstr("all_gather")));
+  EXPECT_THAT([&] { compressed_set(kTopk, {{"single", {}}}, 1, known); },
+              ::testing::ThrowsMessage<UnsupportedError>(HasSubstr("all_gather")));
 }
 
 TEST(CompressedSet, RanksCompareOptionsAndSeeds) {

@@ -39,11 +39,11 @@ MERGEWISE_SAME_CALL(set_filter, cudnnSetFilter4dDescriptor);
 MERGEWISE_SAME_CALL(set_convolution, cudnnSetConvolution2dDescriptor);
 
 template <typename Theirs, typename Ours = CudnnApi::Algorithm>
-constexpr bool kSameLayout = sizeof(Theirs) == sizeof(Ours) &&
-                             offsetof(Theirs, algo) == offsetof(Ours, id) &&
-                             offsetof(Theirs, status) == offsetof(Ours, status) &&
-                             offsetof(Theirs, memory) == offsetof(Ours, workspace) &&
-                             offsetof(Theirs, mathType) == offsetof(Ours, math);
+constexpr bool kSameLayout =
+    sizeof(Theirs) == sizeof(Ours) && offsetof(Theirs, algo) == offsetof(Ours, id) &&
+    offsetof(Theirs, status) == offsetof(Ours, status) &&
+    offsetof(Theirs, memory) == offsetof(Ours, workspace) &&
+    offsetof(Theirs, mathType) == offsetof(Ours, math);
 static_assert(kSameLayout<cudnnConvolutionFwdAlgoPerf_t>);
 static_assert(kSameLayout<cudnnConvolutionBwdDataAlgoPerf_t>);
 static_assert(kSameLayout<cudnnConvolutionBwdFilterAlgoPerf_t>);

@@ -88,7 +88,9 @@ TEST_F(RangesTest, AreOnTheThreadThatWorksForAHostStream) {
   const auto device = make_host_device();
   const auto stream = device->create_stream(StreamRole::kCommunication);
   Ranges ranges(RangeLevel::kBuckets, 0);
-  { const Range update = ranges.open(*stream, {RangeKind::kUpdate, "wfbp", 0, 8}); }
+  {
+    const Range update = ranges.open(*stream, {RangeKind::kUpdate, "wfbp", 0, 8});
+  }
   stream->synchronize();
   EXPECT_THAT(recorded(),
               ElementsAre(pushed("mw-comm", "update, group 0 of wfbp, 8 bytes, rank 0", 8),
@@ -99,8 +101,12 @@ TEST_F(RangesTest, LeaveOutWhatTheLevelDoesNotShow) {
   DeviceStream stream;
   Ranges off;
   Ranges groups(RangeLevel::kBuckets, 0);
-  { const Range iteration = off.open(stream, {RangeKind::kIteration, "wfbp"}); }
-  { const Range layer = groups.open(stream, {RangeKind::kLayer, "wfbp", 0, 8}); }
+  {
+    const Range iteration = off.open(stream, {RangeKind::kIteration, "wfbp"});
+  }
+  {
+    const Range layer = groups.open(stream, {RangeKind::kLayer, "wfbp", 0, 8});
+  }
   EXPECT_THAT(recorded(), IsEmpty());
 }
 
