@@ -5,6 +5,7 @@ set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 set(CMAKE_CXX_COMPILER clang++-22)
 set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
+set(CMAKE_LIBRARY_ARCHITECTURE aarch64-linux-gnu)
 get_filename_component(root ${CMAKE_CURRENT_LIST_DIR}/../../build/arm-libraries ABSOLUTE)
 set(CMAKE_FIND_ROOT_PATH ${root})
 foreach(kind INCLUDE LIBRARY PACKAGE)
@@ -19,6 +20,7 @@ file(GLOB gcc ${root}/gcc/lib/gcc/aarch64-conda-linux-gnu/16.*)
 set(CMAKE_CXX_FLAGS_INIT
     "--gcc-install-dir=${gcc} -isystem ${root}/usr/include/aarch64-linux-gnu -idirafter /usr/aarch64-linux-gnu/include")
 set(libraries ${root}/gcc/lib:${root}/usr/lib/aarch64-linux-gnu:${root}/lib/aarch64-linux-gnu)
-set(CMAKE_EXE_LINKER_FLAGS_INIT
-    "-fuse-ld=lld -B/usr/aarch64-linux-gnu/lib -L/usr/aarch64-linux-gnu/lib -L${root}/gcc/lib -Wl,--disable-new-dtags,-rpath,${libraries}")
+set(CMAKE_LINKER_TYPE LLD)
+add_link_options(-B/usr/aarch64-linux-gnu/lib -L/usr/aarch64-linux-gnu/lib -L${root}/gcc/lib
+                 LINKER:--disable-new-dtags,-rpath,${libraries})
 set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L /usr/aarch64-linux-gnu)
