@@ -59,6 +59,11 @@ if(mergewise_cuda)
   if(CMAKE_CUDA_COMPILER_VERSION VERSION_LESS 13)
     string(APPEND CMAKE_CUDA_FLAGS " -Wno-deprecated-gpu-targets")  # From 12.8 on, nvcc warns of sm_70.
   endif()
+  # FindCUDAToolkit would prefer the runtime of another toolkit in /usr/local/lib or CMAKE_PREFIX_PATH to nvcc's own.
+  foreach(name cudart cudart_static)
+    find_library(CUDA_${name}_LIBRARY ${name} PATHS ${CMAKE_CUDA_HOST_IMPLICIT_LINK_DIRECTORIES} NO_DEFAULT_PATH)
+  endforeach()
+  set(CUDA_CUDART ${CUDA_cudart_LIBRARY})
   find_package(CUDAToolkit)  # the libraries that come with it, as CUDA::cublas
   if(NOT TARGET CUDA::cublas OR NOT TARGET CUDA::cudart_static)
     set(mergewise_cuda OFF)

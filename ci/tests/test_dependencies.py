@@ -94,6 +94,14 @@ def test_only_the_program_for_google_benchmark_needs_that_library(tmp_path, is_m
     assert ("build bin/mergewise_steps:" in rules) != is_missing
 
 
+def test_the_cuda_runtime_is_that_of_nvcc_and_not_of_another_toolkit(tmp_path):
+    if not shutil.which("nvcc"):
+        pytest.skip("needs nvcc")
+    other = {"lib/libcudart.so": "", "lib/libcudart_static.a": ""}
+    said, rules = configure(tmp_path, other, "ON", CMAKE_PREFIX_PATH="")
+    assert "libcudart_static.a" in rules and "module/lib/libcudart" not in rules, said
+
+
 def test_nccl_home_overrides_the_nccl_of_the_system(tmp_path):
     if "mergewise_gpu.so" not in configure(tmp_path, {}, "AUTO")[1]:
         pytest.skip("needs nvcc")
