@@ -33,6 +33,8 @@ ln -sf g++ /usr/local/bin/c++
 gcc_directory=$(echo "$root/gcc/lib/gcc/x86_64-conda-linux-gnu"/16.*)
 # Debian keeps the C library in directories that are named after the architecture.
 printf '\n*multilib:\n.:../lib:x86_64-linux-gnu ;\n\n' >>"$gcc_directory/specs"
+# The loader finds libstdc++ by itself, so that no program carries a path of this machine.
+sed -i "s|%{!static:-rpath $root/gcc/lib}||" "$gcc_directory/specs"
 echo "$root/gcc/lib" >/etc/ld.so.conf.d/00-mergewise-toolchain.conf
 ldconfig
 # clang 22 reads this file next to itself, also if it is installed later, and then takes the same libstdc++.

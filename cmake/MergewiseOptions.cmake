@@ -36,6 +36,11 @@ target_compile_options(mergewise_options INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-f
 # On Arm the compiler would fuse multiplications and additions, which changes how the planners break ties.
 target_compile_options(mergewise_options INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-ffp-contract=off>)
 
+# Some linkers, such as conda-forge's, would put our library paths before the NCCL or cuBLAS of LD_LIBRARY_PATH.
+if(NOT CMAKE_CROSSCOMPILING)
+  add_link_options(LINKER:--enable-new-dtags)
+endif()
+
 if(MERGEWISE_SANITIZE)
   # Applied to the link of every target, so that gtest's main carries the runtime too.
   add_compile_options(-fsanitize=${MERGEWISE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)

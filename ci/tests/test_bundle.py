@@ -70,6 +70,12 @@ def test_libraries_lie_in_the_bundle_or_belong_to_the_system(bundle):
             assert name.startswith(system) or str(bundle) in line, f"{program.name}: {line}"
 
 
+def test_ld_library_path_comes_before_the_bundles_own_paths(bundle):
+    """The loader searches an RPATH before that variable, and a RUNPATH after it."""
+    headers = subprocess.check_output(["objdump", "-p", *programs_of(bundle)], text=True).split()
+    assert "RUNPATH" in headers and "RPATH" not in headers
+
+
 def test_real_work_loads_the_bundles_openblas(bundle):
     done = run_alone(bundle, "describe", "share/mergewise/configs/models/tiny.yaml", "--measure", LD_DEBUG="libs")
     assert done.returncode == 0, done.stderr
