@@ -18,7 +18,9 @@ mergewise_untimed(mergewise_test_headers)
 
 function(mergewise_compile_as_test target)
   target_link_libraries(${target} PRIVATE mergewise_test_options mergewise_test_paths ${ARGN})
-  target_precompile_headers(${target} REUSE_FROM mergewise_test_headers)
+  if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+    target_precompile_headers(${target} REUSE_FROM mergewise_test_headers)
+  endif()
   mergewise_untimed(${target})
 endfunction()
 
