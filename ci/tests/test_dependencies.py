@@ -76,7 +76,7 @@ def test_nvcc_gets_an_older_compiler_if_it_refuses_the_default(tmp_path, monkeyp
         pytest.skip("needs nvcc")
     nvcc = tmp_path / "nvcc"
     nvcc.write_text(
-        '#!/bin/sh\ncase "$*" in *-ccbin* | *--version* | *--list*) ;; *) echo "error: too new" >&2; exit 1 ;; esac\n'
+        '#!/bin/sh\ncase "$*" in *-ccbin*) ;; *.cu*) echo "error: too new" >&2; exit 1 ;; esac\n'
         f'exec {shutil.which("nvcc")} "$@"\n'
     )
     nvcc.chmod(0o755)
