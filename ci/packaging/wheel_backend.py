@@ -8,6 +8,8 @@ import json
 import re
 import subprocess
 import sys
+import sysconfig
+import zipfile
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +29,13 @@ def _platform_of(wheel: Path) -> str:
 
     It is not auditwheel's overall verdict, which also counts NVIDIA's libraries: those are needed only for GPUs.
     """
-    tag = str(json.loads(_output_of("auditwheel", "show", "--json", wheel))["sym_tag"])
+    audit = json.loads(_output_of("auditwheel", "show", "--json", wheel))
+    tag = str(audit["sym_tag"])
+    with zipfile.ZipFile(wheel) as archive:
+        carries_runtime = "mergewise/lib/libstdc++.so.6" in archive.namelist()
+    if carries_runtime:  # auditwheel asks the system for libstdc++ even then.
+        glibc = max(map(int, re.findall(r"GLIBC_2\.(\d+)", json.dumps(audit["versioned_symbols"]))))
+        tag = f"manylinux_2_{glibc}_{sysconfig.get_platform().removeprefix('linux-')}"
     # The symbols may allow an older glibc than 2.28, but nothing is built or tested for one.
     return re.sub(r"(?<=^manylinux_2_)\d+", lambda minor: str(max(int(minor[0]), 28)), tag)
 
