@@ -139,9 +139,14 @@ def check_setting(program, flags):
 
     shown = [advice["candidates"][row["candidate"]] for row in advice["rows"] if row["candidate"] is not None]
     shown = [row for row in shown if "defer_updates" not in row]
-    fastest = min(row["step_ns"] for row in shown if row["compressor"] in safe and row["fits"] is not False)
+    usable = [row for row in shown if row["compressor"] in safe and row["fits"] is not False]
+    fastest = min(row["step_ns"] for row in usable)
     assert not advised["lossy"] or lossless["step_ns"] > 1.1 * fastest
-    assert advised["step_ns"] <= 1.1 * fastest
+    if advised["step_ns"] > 1.1 * fastest:
+        # The safest setting near the fastest gives way only if an error of the layer times could explain its gain.
+        near = [row for row in usable if row["step_ns"] <= 1.1 * fastest]
+        safest = min(near, key=lambda row: (safe.index(row["compressor"]), row["step_ns"]))
+        assert advised == lossless and safest["lossy"] and safest["step_ns"] > 0.9 * lossless["step_ns"]
     rivals = program.json(
         "simulate", *flags.split(), "--strategy", SETTABLE, "--compressor", f"none,{half},int8", "--json"
     )["cases"]
