@@ -118,7 +118,7 @@ def test_a_real_profile_names_each_case_and_phase(program: Any, make_config: Any
     counted = "SELECT of_case, COUNT(*) FROM measured WHERE name GLOB 'iteration of *' GROUP BY of_case"
     assert dict(export.database.execute(counted)) == cases and len(cases) == 4
     names = {name for name, in export.database.execute("SELECT name FROM ranges")}
-    assert names >= {f"{case}, {phase}" for case in cases for phase in ("verification", "warm-up", "timeline")}
+    assert names >= {f"{case}, {phase}" for case in cases for phase in ("verification", "warm-up", "measurement")}
     done = program.run("diagnose", tmp_path / "run.nsys-rep", "--json", "--out", tmp_path / "diagnosed",
                        PATH=f"{Path(nsys).parent}:{os.environ['PATH']}")
     assert done.returncode == 0, done.stderr

@@ -60,8 +60,8 @@ FAULTS = {
 PHASES = {
     "meeting": ("", 0.0),
     "calibration": ("calibrating all_reduce on 3 ranks", 0.5),
-    "verification": ("3 ranks: preparing", 0.2),
-    "warm-up": ("3 ranks: warming up", 0.8),
+    "preparation": ("3 ranks: preparing", 0.2),
+    "verification": ("3 ranks: verifying", 0.2),  # Steps of this length have no warm-up after it.
     "block": ("3 ranks: measuring", 1.0),
     "writing": ("3 ranks: measuring", 0.5),
 }
