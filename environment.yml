@@ -9,7 +9,8 @@ dependencies:
   - python>=3.12
   - pip
   - gxx>=16
-  # With these, the compiler finds the environment's headers and libraries.
+  - binutils
+  # With this, the compiler finds the environment's headers and libraries.
   - conda-gcc-specs
   - ccache
   - cmake>=4.4
