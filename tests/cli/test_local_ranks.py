@@ -49,7 +49,8 @@ def test_ranks_meet_where_their_launcher_says(program: Any, make_config: Callabl
 
 def test_the_signal_of_a_rank_that_crashed_is_named(program: Any, long_config: Path, tmp_path: Path) -> None:
     # ASan would turn the signal into an exit code.
-    process = program.start("run", long_config, "--out", tmp_path, ASAN_OPTIONS="handle_sigbus=0")
+    options = f"{os.environ.get('ASAN_OPTIONS', '')}:handle_sigbus=0"
+    process = program.start("run", long_config, "--out", tmp_path, ASAN_OPTIONS=options)
     lines_until(process, "warming up")
     os.kill(ranks_of(process.pid)[1], signal.SIGBUS)
     code, errors = end(process, 60)
