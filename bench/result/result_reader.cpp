@@ -11,9 +11,9 @@
 #include <nlohmann/json.hpp>
 
 #include <cmath>
-#include <cstring>
 #include <fstream>
 #include <sstream>
+#include <string_view>
 
 namespace mergewise {
 namespace {
@@ -23,17 +23,19 @@ using ParseEvent = json::parse_event_t;
 
 // Copying a document recurses, so its depth is limited. The parser's own callback could do that,
 // but it needs quadratic time for a list of maps.
-void check_depth(const std::string& text) {
+void check_depth(std::string_view text) {
   int depth = 0;
   bool in_string = false;
-  for (const char* at = text.c_str(); (at = std::strpbrk(at, R"("\[]{})")) != nullptr; ++at) {
-    if (*at == '\\') {
-      if (*++at == '\0') return;
-    } else if (*at == '"') {
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char character = text[at];
+    if (character == '\\') {
+      ++at;
+    } else if (character == '"') {
       in_string = !in_string;
-    } else if (!in_string) {
-      depth += *at == '[' || *at == '{' ? 1 : -1;
-      if (depth > kDataLimits.max_depth) throw InputError("it is nested too deeply");
+    } else if (!in_string && (character == '[' || character == '{')) {
+      if (++depth > kDataLimits.max_depth) throw InputError("it is nested too deeply");
+    } else if (!in_string && (character == ']' || character == '}')) {
+      --depth;
     }
   }
 }
