@@ -23,7 +23,6 @@ import standard_runs
 from tutorial_page import ROOT, StepFailed
 
 STEPS = (*figure_pages.MEASURING_STEPS, "guide", "write", "gpu_clusters", "picture")
-OLDER_STEP_NAMES = {"hooks": "step_times", "examples": "guide"}
 
 
 def rewrite_guide(out: Path, busy: bool) -> None:
@@ -40,7 +39,6 @@ def main() -> int:
     parser.add_argument("--busy", action="store_true", help="measure next to other work, and label the figures so")
     parser.add_argument("--no-build", action="store_true", help="measure with build/release as it is")
     options = parser.parse_args()
-    options.steps = [OLDER_STEP_NAMES.get(step, step) for step in options.steps]
     if unknown := set(options.steps) - set(STEPS):
         parser.error(f"there is no step '{min(unknown)}', expected some of {', '.join(STEPS)}")
     if options.demo and not (options.demo / "result.json").is_file():
