@@ -8,7 +8,7 @@ jobs:
   speed:
     runs-on: self-hosted
     env:
-      # These are options of mergewise-export, which runs in the top directory of each side.
+      # These are options of `mergewise export`, which runs in the top directory of each side.
       MODEL: --model model:build --batch 32 --input-shape 3,224,224
     steps:
       - {uses: actions/checkout@v6, with: {path: new, fetch-depth: 2}}

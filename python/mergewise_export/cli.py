@@ -44,7 +44,7 @@ def main(arguments=None):
     except ExportError as error:
         if options.debug:
             traceback.print_exc()
-        print(fit_to_standard_error(f"mergewise-export: {error}"), file=sys.stderr)
+        print(fit_to_standard_error(f"mergewise: {error}"), file=sys.stderr)
         return error.code
     except KeyboardInterrupt:
         return 130
@@ -52,7 +52,7 @@ def main(arguments=None):
 
 def _parser():
     parser = Parser(
-        prog="mergewise-export",
+        prog="mergewise export",
         description="Times the forward and backward passes of a PyTorch model and writes a Mergewise model file. "
         "The file lists the gradient tensors in the order in which they become ready, with their times. "
         "With --shapes it records the layers' shapes instead, which needs no GPU and no weights. "

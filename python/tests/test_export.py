@@ -243,8 +243,8 @@ MISTAKES = [
 def test_a_mistake_is_one_sentence(arguments, code, words):
     done = export("--batch", 2, "--model", *arguments)
     assert done.returncode == code, done.stderr
-    message = done.stderr.removesuffix("usage: mergewise-export [OPTIONS] (see --help)\n").splitlines()[-1]
-    assert message.startswith("mergewise-export: ") and words in message
+    message = done.stderr.removesuffix("usage: mergewise export [OPTIONS] (see --help)\n").splitlines()[-1]
+    assert message.startswith("mergewise: ") and words in message
     assert "Traceback" not in done.stderr and "second line" not in done.stderr
     assert not list(TESTS.glob("*.yaml"))
 

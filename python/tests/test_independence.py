@@ -23,7 +23,7 @@ def run_copy(directory, package, *arguments):
     [
         ("--help", 0, "--model MODULE:FACTORY"),
         ("--model my:build", 2, "required: --batch"),
-        ("--model my:build --batch 2", 2, "mergewise-export: "),
+        ("--model my:build --batch 2", 2, "mergewise: "),
     ],
 )
 def test_a_copy_of_the_exporter_answers_on_the_command_line(tmp_path, words, code, said):

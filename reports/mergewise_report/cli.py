@@ -42,7 +42,7 @@ def main(arguments=None):
 
         return command.main(arguments[1:])
     parser = Parser(
-        prog="mergewise-report",
+        prog="mergewise report",
         description="Creates reports from Mergewise result files. `mergewise report` and `mergewise-report` are the "
         "same. With `--format summary`, `json`, `csv` or `markdown`, it prints one result as `run` does, and with "
         "`--format table` as `run --verbose` does. It also runs "
@@ -91,7 +91,7 @@ def main(arguments=None):
             print(f"Report: {options.output}")
         return code
     except ResultError as error:
-        print(fit_to_standard_error(f"mergewise-report: {error}"), file=sys.stderr)
+        print(fit_to_standard_error(f"mergewise: {error}"), file=sys.stderr)
         return 2
     except KeyboardInterrupt:
         return 130
@@ -99,7 +99,7 @@ def main(arguments=None):
 
 def _printed_by_binary(arguments: list[str]) -> int:
     if (binary := find_binary()) is None:
-        raise ResultError("--format needs the `mergewise` binary: install it, or take `mergewise-report export --csv`")
+        raise ResultError("--format needs the `mergewise` binary: install it, or take `mergewise report export --csv`")
     return subprocess.run([binary, "report", *arguments], check=False).returncode
 
 

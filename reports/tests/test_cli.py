@@ -34,7 +34,7 @@ def test_bad_input_is_one_sentence_and_exit_code_2(tmp_path, capsys):
     out = tmp_path / "report.html"
     assert cli.main(["html", str(bad), "-o", str(out)]) == 2
     error = capsys.readouterr().err
-    assert error.count("\n") == 1 and error.startswith(f"mergewise-report: {bad}: schema is")
+    assert error.count("\n") == 1 and error.startswith(f"mergewise: {bad}: schema is")
     assert not out.exists()
 
 

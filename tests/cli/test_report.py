@@ -47,7 +47,23 @@ def test_it_can_be_left_out(program, tmp_path, flags, setting):
 
 def test_the_flag_of_compare_for_markdown_gets_the_one_of_report(program, tmp_path):
     done = program.run("report", tmp_path, "--markdown", MERGEWISE_REPORT="")
-    assert done.returncode == 2 and "write `--format markdown`" in done.stderr
+    assert done.returncode == 2
+    assert done.stderr == "mergewise: there is no option --markdown here: write `--format markdown`\n"
+
+
+# A build in a clone puts only `mergewise` on PATH.
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("report", "html"),
+        ("report", "absent.json"),
+        ("report", "export", "--cvs", "absent.json"),
+        ("report", "html", "-h"),
+    ],
+)
+def test_its_messages_name_the_command_that_was_typed(program, words):
+    done = program.run(*words, MERGEWISE_REPORT="")
+    assert "mergewise" in done.stdout + done.stderr and "mergewise-report" not in done.stdout + done.stderr
 
 
 def test_an_older_report_goes_with_its_result(program, tmp_path):

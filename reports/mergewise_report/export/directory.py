@@ -58,10 +58,10 @@ def write(
     for result in results:
         if result.lacks_scaling and scaling_jobs(result):
             remedy = "export a file where the `mergewise` binary is installed and can read it"
-            print(f"mergewise-report: {result.file}: stores no efficiency or speed-up; {remedy}", file=sys.stderr)
+            print(f"mergewise: note: {result.file}: stores no efficiency or speed-up; {remedy}", file=sys.stderr)
     for result, own in zip(results, drawn, strict=False):
         if not own:
-            print(f"mergewise-report: {result.file}: has no figure, because {_why_no_figure(result)}", file=sys.stderr)
+            print(f"mergewise: note: {result.file}: has no figure, because {_why_no_figure(result)}", file=sys.stderr)
     return names
 
 
@@ -95,4 +95,4 @@ def _write_figure(path: Path, standalone: StandaloneFigure, paper: bool) -> None
     content, lacks_letters = render_file(standalone, path.suffix[1:], paper)
     write_atomically(path, content)
     if lacks_letters:
-        print(f"mergewise-report: {path}: shows boxes for letters that its font lacks; use --svg", file=sys.stderr)
+        print(f"mergewise: note: {path}: shows boxes for letters that its font lacks; use --svg", file=sys.stderr)
