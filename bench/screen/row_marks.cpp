@@ -46,8 +46,9 @@ std::string hidden_cell(const StrategyVerdict& verdict, std::span<const std::siz
   }
   const auto count = static_cast<double>(indices.size());
   std::string cell = hidden_text(hidden / count, std::nullopt);
-  if (is_uncertain) return cell + kUncertainShareMark;
-  return is_notably_slowed(hidden / count, slowdown / count) ? cell + kSlowedShareMark : cell;
+  if (is_notably_slowed(hidden / count, slowdown / count)) cell += kSlowedShareMark;
+  if (is_uncertain) cell += kUncertainShareMark;
+  return cell;
 }
 
 Term ratio_term(std::span<const CaseRecord> cases) {

@@ -17,7 +17,7 @@ namespace mergewise {
 [[nodiscard]] bool is_any_distrusted(const StrategyVerdict& verdict,
                                      std::span<const std::size_t> indices);
 
-/// Returns the mean hidden share of these cases, with a mark if it needs a caveat, or "-".
+/// Returns the mean hidden share of these cases, with a mark for each caveat, or "-".
 [[nodiscard]] std::string hidden_cell(const StrategyVerdict& verdict,
                                       std::span<const std::size_t> indices);
 

@@ -62,16 +62,13 @@ TextLines heading_lines(const std::string& heading) {
   return lines;
 }
 
-// Returns the term of the mark that ends this cell of the column, if it has one.
-std::optional<Term> mark_of(const PlacedColumn& placed, const std::string& cell) {
-  if (std::ranges::count(placed.column->terms, Term::kHidden) == 0) return std::nullopt;
-  if (cell.ends_with(kSlowedShareMark)) return Term::kSlowedShare;
-  if (cell.ends_with(kUncertainShareMark)) return Term::kUncertainShare;
-  return std::nullopt;
+bool ends_with_mark(const PlacedColumn& placed, const std::string& cell) {
+  return std::ranges::contains(placed.column->terms, Term::kHidden) &&
+         (cell.ends_with(kSlowedShareMark) || cell.ends_with(kUncertainShareMark));
 }
 
 void make_room(PlacedColumn& placed, std::string cell) {
-  if (mark_of(placed, cell)) cell.pop_back();
+  if (ends_with_mark(placed, cell)) cell.pop_back();
   placed.width = std::max(placed.width, cell.size());
   for (const std::string& word : wrap_words(cell, 1, 1))
     placed.longest_word = std::max(placed.longest_word, word.size());
@@ -163,7 +160,7 @@ std::string lines_text(const TableLayout& layout, const std::vector<TextLines>& 
     for (std::size_t i = 0; i < cells.size(); ++i) {
       const PlacedColumn& placed = layout.columns[i];
       const std::string cell = part < cells[i].size() ? cells[i][part] : "";
-      const std::size_t mark = mark_of(placed, cell) ? 1 : 0;
+      const std::size_t mark = ends_with_mark(placed, cell) ? 1 : 0;
       line += placed.is_text() ? fmt::format("{:<{}}", cell, placed.width)
                                : fmt::format("{:>{}}", cell, placed.width + mark);
       line.append(kColumnGap - mark, ' ');
@@ -193,7 +190,8 @@ std::string screen_row_text(const TableLayout& layout, const ScreenRow& row, std
   for (const PlacedColumn& placed : layout.columns) {
     if (placed.index >= row.cells.size()) continue;
     const std::string& cell = row.cells[placed.index];
-    cells.push_back(mark_of(placed, cell) ? TextLines{cell} : cell_lines(cell, placed.width));
+    cells.push_back(ends_with_mark(placed, cell) ? TextLines{cell}
+                                                 : cell_lines(cell, placed.width));
   }
   const std::size_t room = width - kRemarkIndent;
   const bool has_figures = row.cells.size() > 1;
@@ -253,7 +251,10 @@ PrintedTable print_table(const ScreenTable& table, std::size_t width, FootnoteNu
       printed.text += screen_row_text(layout, row, width, numbers);
       for (const PlacedColumn& placed : layout.columns) {
         if (placed.index >= row.cells.size()) continue;
-        if (const auto term = mark_of(placed, row.cells[placed.index])) printed.terms.insert(*term);
+        const std::string& cell = row.cells[placed.index];
+        if (!ends_with_mark(placed, cell)) continue;
+        if (cell.contains(kSlowedShareMark)) printed.terms.insert(Term::kSlowedShare);
+        if (cell.contains(kUncertainShareMark)) printed.terms.insert(Term::kUncertainShare);
       }
     }
   }

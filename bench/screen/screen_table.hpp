@@ -55,7 +55,8 @@ class FootnoteNumbers {
   std::vector<Footnote> marked_;
 };
 
-/// These may end a cell of a column with Term::kHidden. They stand in the gap behind that column.
+/// Either or both may end a cell of a column with Term::kHidden. The last one stands in the gap
+/// behind that column.
 inline constexpr char kSlowedShareMark = '*';
 inline constexpr char kUncertainShareMark = '?';
 

@@ -141,6 +141,30 @@ TEST_F(OneScreen, TheLegendExplainsOnlyWhatIsShown) {
   EXPECT_THAT(print_table(table, 80).terms, ElementsAre(Term::kStep, Term::kHidden, Term::kAdded));
 }
 
+TEST_F(OneScreen, AnUncertainShareKeepsItsMarkForSlowerCompute) {
+  const auto add_share = [&](const char* strategy, double slowdown_ms, double spread) {
+    CaseRecord& record = add(strategy, cases.size() + 1, 100, 100, 50);
+    record.compute_alone_ns = 1e6 * (100 - slowdown_ms);
+    record.recorded.compute_slowdown_ns = 1e6 * slowdown_ms;
+    record.recorded.breakdown->hidden_shares = {0.5 - spread, 0.5, 0.5, 0.5, 0.5 + spread};
+  };
+  for (const char* name : {"a", "b"}) {
+    model = name;
+    add_share("ddp", 0, 0);
+    add_share("optimal", 10, 0);
+    add_share("robust", 0, 0.2);
+    add_share("tuned", 10, 0.2);
+    EXPECT_THAT(
+        printed(),
+        AllOf(ContainsRegex("\nddp [^\n]* 50 % "), ContainsRegex("\noptimal [^\n]* 50 %\\* "),
+              ContainsRegex("\nrobust [^\n]* 50 %\\? "),
+              ContainsRegex("\ntuned [^\n]* 50 %\\*\\? "), HasSubstr("\n*: "), HasSubstr("\n?: ")));
+  }
+  cases.clear();
+  add_share("ddp", 10, 0.2);
+  EXPECT_THAT(printed(), AllOf(HasSubstr("\n*: "), HasSubstr("\n?: ")));
+}
+
 TEST_F(OneScreen, AFailedCaseKeepsItsRowOrGetsAWarning) {
   add("ddp", 1, 100, 50, 25);
   skip("wfbp");
