@@ -8,7 +8,7 @@ import re
 import shutil
 import sys
 from contextlib import nullcontext
-from statistics import geometric_mean
+from statistics import geometric_mean, median
 
 import pytest
 from PIL import Image
@@ -97,28 +97,37 @@ def test_a_table_of_the_papers_follows_from_its_stored_launches(program, compari
 def test_the_readmes_conclusions_are_those_of_rank(program):
     stored = papers_ranking.stored_launches(papers_ranking.REAL, ROOT)
     verdict = papers_ranking.pooled_verdict(program.path, stored)
-    quoted = []
-    for compressor, paper in (("none", "mg_wfbp"), ("topk", "omgs")):
-        jobs = papers_ranking.rows_by_model(verdict, stored[0]["cases"], compressor)
-        dense_net = jobs.pop("densenet121")
-        assert dense_net[paper]["change"]["verdict"] == "faster"
-        assert dense_net[paper]["place"] == dense_net["tuned"]["place"]
-        assert {job[paper]["change"]["verdict"] for job in jobs.values()} == {"inconclusive"}
-        quoted.append(dense_net[paper]["change"])
     dense, sparse = (
-        {row["label"]: row["change"] for row in score["rows"] if row["change"]}
-        for score in verdict["scores"]
-        if score["comm_ratio"] is None
+        {row["label"]: row for row in score["rows"]} for score in verdict["scores"] if score["comm_ratio"] is None
     )
-    assert sparse["mergecomp"]["verdict"] == "slower"
-    for changes in (dense, sparse):
-        assert [label for label, change in changes.items() if change["verdict"] == "faster"] == ["robust"]
-    quoted += [sparse["mergecomp"], dense["robust"], sparse["robust"]]
+
+    def proven_gains(compressor, strategy):
+        jobs = papers_ranking.rows_by_model(verdict, stored[0]["cases"], compressor)
+        return {model for model, job in jobs.items() if job[strategy]["change"]["verdict"] == "faster"}
+
+    tied = (dense["tuned"], dense["robust"], sparse["tuned"], sparse["robust"], sparse["omgs"])
+    assert all(row["place"] == 1 and not row["noisy"] for row in tied)
+    assert dense["mg_wfbp"]["place"] > 1 and proven_gains("none", "mg_wfbp") == {"densenet121"}
+    assert proven_gains("topk", "omgs") == {"inception_v3", "densenet121"}
+    assert sparse["mergecomp"]["place"] < sparse["wfbp"]["place"]
+    quoted = [
+        row["change"]
+        for row in (dense["tuned"], sparse["tuned"], dense["mg_wfbp"], sparse["omgs"], sparse["mergecomp"])
+    ]
+    assert [change["verdict"] for change in quoted] == 4 * ["faster"] + ["slower"]
     conclusions = re.search(r"rank` concludes:(.*?)\[The standard ranking", README)[1]
-    assert list(map(int, re.findall(r"(\d+) %", conclusions))) == [round(100 * abs(one["value"])) for one in quoted]
+    shown = re.findall(r"(?:gains|loses|and) (\d+) %", conclusions)
+    assert list(map(int, shown)) == [round(100 * abs(change["value"])) for change in quoted]
 
 
-def test_without_slower_layers_mg_wfbp_is_predicted_to_beat_ddp_on_every_model(program, tmp_path):
+def test_the_validation_has_the_errors_of_the_readmes_launches():
+    stored = papers_ranking.stored_launches(papers_ranking.REAL, ROOT)
+    errors = [100 * abs(case["prediction_error"]) for result in stored for case in result["cases"]]
+    page = " ".join((ROOT / "docs/validation.md").read_text(encoding="utf-8").split())
+    assert f"papers_real` is {median(errors):.0f} %, and the largest is {max(errors):.0f} %" in page
+
+
+def test_without_slower_layers_mg_wfbp_is_predicted_to_gain_only_on_densenet(program, tmp_path):
     file, quotients = tmp_path / "profile.json", {}
     for result in papers_ranking.stored_launches(papers_ranking.REAL, ROOT):
         for case in result["cases"]:
@@ -129,7 +138,10 @@ def test_without_slower_layers_mg_wfbp_is_predicted_to_beat_ddp_on_every_model(p
                     for name in ("mg_wfbp", "ddp")
                 )
                 quotients.setdefault(case["workload"]["name"], []).append(own / ddp)
-    assert len(quotients) == 4 and all(geometric_mean(own) < 1 for own in quotients.values())
+    changes = {model: geometric_mean(own) - 1 for model, own in quotients.items()}
+    assert changes.pop("densenet121") < -0.1
+    assert len(changes) == 3 and all(abs(change) < 0.01 for change in changes.values())
+    assert "within 1 % of DDP's default on the other three" in README
 
 
 def test_the_conclusions_on_the_standard_rankings_follow_from_their_tables():
