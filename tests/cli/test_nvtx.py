@@ -131,6 +131,8 @@ def test_only_the_timed_steps_have_a_range_with_their_case(profiled, make_config
 @pytest.mark.parametrize(("words", "level"), [
     (["--nvtx", "ci"], "groups"), (["ci", "--nvtx"], "groups"), (["--nvtx", "layers", "ci"], "layers"), (["ci"], "off")])
 def test_the_flag_needs_no_level_and_leaves_the_config_alone(program, words, level):
+    if level != "off":
+        need_nvtx_recorder(program.path)  # A build without NVTX rejects the flag, also in a dry run.
     config = program.json("run", "--dry-run", "--json", *words)["config"]
     assert (config["name"], config["nvtx"]) == ("ci", level)
 
