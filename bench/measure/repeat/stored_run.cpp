@@ -48,7 +48,7 @@ RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
   if (has_clusters) plain["link"]["clusters"] = {"ethernet_10g"};
   RunConfig config =
       run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
-  config.compute.accelerator = stored.at("compute").at("accelerator");
+  stored.at("compute").at("accelerator").get_to(config.compute.accelerator);
   if (has_clusters) stored.at("link").at("clusters").get_to(config.networks.value().clusters);
   config.strategies = stored_choices(stored.at("strategies"));
   const json pairs = stored.value("strategies_by_compressor", json::object());

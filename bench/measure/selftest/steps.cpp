@@ -121,7 +121,7 @@ std::string summed_compressors(const json& result) {
     std::vector<std::string>& names = is_skipped ? skipped : verified;
     const std::string name = one.at("compressor");
     add_if_new(names, name);
-    if (is_skipped) reason = one.at("reason");
+    if (is_skipped) one.at("reason").get_to(reason);
   }
   if (skipped.empty()) return join(verified);
   return fmt::format("{}; {} could not be tested: {}", join(verified), join_with_and(skipped),
@@ -234,7 +234,7 @@ void Steps::read_machine(const json& facts) {
     return found.is_null() ? "unknown" : found.get<std::string>();
   };
   machine_.emulated = facts.at("emulated");
-  machine_.driver = facts.at("driver");
+  facts.at("driver").get_to(machine_.driver);
   machine_.nccl = version("nccl");
   machine_.cublas = version("cublas");
 }
