@@ -31,7 +31,7 @@ if [ "$describe" = yes ]; then
   if [ "$tests" = yes ]; then
     say "these tests also need clang 22, Slurm, Open MPI, Chromium, LaTeX and the distribution's PyTorch from apt, and a current"
     say "PyTorch with Transformers, Diffusers, timm, Lightning, DeepSpeed and Megatron Core in .venv-torch (about 2 GB)."
-    say "pip also installs MkDocs into .venv."
+    say "pip also installs MkDocs and NVIDIA's disassembler into .venv."
   fi
   if [ "$nightly" = yes ]; then
     say "the nightly tests also need PyTorch's CUDA wheel in .venv-cuda-torch (5.5 GB). They install CUDA 12 below build/"
