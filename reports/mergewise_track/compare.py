@@ -211,7 +211,8 @@ def _row(name: str, old: list[Measurement], new: list[Measurement]) -> Row:
             refitted=change.refitted,
         )
     if any(run.machine_bound for run in _details(old + new)):
-        return replace(row, verdict="not comparable", advice=machine_bound.ADVICE, low_power=True)
+        is_new = machine_bound.is_new(old, new)
+        return replace(row, verdict="not comparable", advice=machine_bound.ADVICE, low_power=True, newly_bound=is_new)
     lacking = inference.MIN_RUNS - min(len(row.base_launches), len(row.new_launches))
     if lacking > 0 and not _assumed_noise(row, old + new):
         return replace(

@@ -14,3 +14,9 @@ def left_out(runs: list[Measurement], least: int) -> list[Measurement]:
     """Returns the runs that kept up if at least so many of them have a value, and otherwise all runs."""
     kept = [run for run in runs if not run.details.machine_bound or not run.value]
     return kept if sum(bool(run.value) for run in kept) >= least else runs
+
+
+def is_new(base: list[Measurement], new: list[Measurement]) -> bool:
+    """Whether a run of the base side kept up, and one of the new side did not. Slower collectives do that too."""
+    kept_up = any(run.value and not run.details.machine_bound for run in base)
+    return kept_up and any(run.value and run.details.machine_bound for run in new)

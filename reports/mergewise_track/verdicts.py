@@ -61,6 +61,7 @@ class Row:
     unconfirmed: bool = False  # Only the newest entry of a history deviates, so the next one decides.
     changed_then: list[Difference | str] = field(default_factory=list)  # The software that changed at `began`.
     shares_runs: bool = False  # The new side has runs of the base side, which are left out of it.
+    newly_bound: bool = False  # The machine kept up with the case's named network at the base, and no longer does.
 
     @property
     def figures(self) -> "list[Row]":
@@ -204,6 +205,11 @@ class Comparison:
             doubts.append(f"Another batch may hide slower compute: {listed(by_batch, 1)}.")
         if by_link := [row.name for row in confounded if row.shown is row.relative]:
             doubts.append(f"The waits on a faster link may hide a slower strategy: {listed(by_link, 1)}.")
+        if bound := [row for row in self.rows if row.newly_bound and row.looks_slower(accepted)]:
+            worst = max(bound, key=lambda row: row.apparent_slowdown)
+            names = listed([worst.name, *(row.name for row in bound if row is not worst)], 1)
+            loss = 100 * math.expm1(worst.apparent_slowdown)
+            doubts.append(f"Newly slower than the named network, and up to {loss:.0f} % slower than before: {names}.")
         if shared := [row.name for row in self.rows if row.shares_runs]:
             doubts.append(f"Both sides hold the same runs, so one may be a stale copy: {listed(shared, 1)}.")
         due = [row for row in self.rows if row.due]

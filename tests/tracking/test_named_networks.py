@@ -89,6 +89,20 @@ def test_a_machine_that_fell_behind_gives_no_loss_and_no_gain(mergewise, bound_s
     assert compared.code == checked.code == 3
 
 
+@pytest.mark.parametrize(
+    ("was_bound", "factor", "code"), [(False, 1.3, 3), (False, 1.08, 3), (False, 1.02, 0), (True, 1.3, 0)]
+)
+def test_a_newly_bound_case_that_looks_slower_does_not_pass_among_equal_ones(mergewise, was_bound, factor, code):
+    def with_others(noise, step, is_bound):
+        document = json.loads(held(step * noise, is_bound=is_bound))
+        document["cases"] += [json.loads(held(noise, ranks=ranks))["cases"][0] for ranks in (2, 4)]
+        return json.dumps(document)
+
+    old, new = (lambda noise: with_others(noise, 1, was_bound)), (lambda noise: with_others(noise, factor, True))
+    for done in checks(mergewise, old, new):
+        assert done.code == code and ("Newly slower than the named network" in done.out) == (code == 3)
+
+
 @pytest.mark.parametrize(("factor", "verdict"), [(1, "same"), (1.3, "slower")])
 def test_the_runs_that_kept_up_are_still_judged(mergewise, factor, verdict):
     def new(noise):

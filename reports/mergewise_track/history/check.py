@@ -71,14 +71,16 @@ class _Check:
         return new.has(self.newest) and bool(old.entries) and not new.has(old.entries[-1])
 
     def _machine_bound(self, line: Line) -> Row:
+        baseline = self.baseline_of(line)
         row = Row(
             line.name,
             "not comparable",
             machine_bound.ADVICE,
-            base=line.values[line.at(self.baseline_of(line))] if line.values else None,
+            base=line.values[line.at(baseline)] if line.values else None,
             new=line.bound[self.newest],
             low_power=True,
             why_not_comparable=machine_bound.TEXT,
+            newly_bound=bool(line.entries) and (line.entries[-1] >= baseline or baseline not in line.bound),
         )
         row.doubt((), line.details[self.newest].distrust)
         return row
