@@ -228,6 +228,9 @@ Accelerator accelerator_from(const Inherited& root, const std::string& name,
         static_cast<Bytes>(memory->as_number(kMinMemoryBytes, kMaxMemoryBytes));
   accelerator.memory_bytes_per_s = root.at("memory_bytes_per_s").as_number(1, kMaxRate);
   accelerator.bandwidth_fraction = root.at("bandwidth_fraction").as_number(kMinFraction, 1);
+  const auto compression = root.find("compression_bandwidth_fraction");
+  accelerator.compression_bandwidth_fraction =
+      compression ? compression->as_number(kMinFraction, 1) : accelerator.bandwidth_fraction;
   read_arithmetic_rates(root, accelerator);
   if (const auto overhead = root.find("layer_overhead_ns")) {
     accelerator.layer_overhead_ns = overhead->as_number(0, 1e9);
@@ -261,6 +264,7 @@ std::vector<std::pair<std::string, Node>> with_bases(std::filesystem::path file,
                      "flops_fraction",
                      "memory_bytes_per_s",
                      "bandwidth_fraction",
+                     "compression_bandwidth_fraction",
                      "achieved",
                      "layer_overhead_ns",
                      "throughput",

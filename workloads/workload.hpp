@@ -55,6 +55,7 @@ struct Accelerator {
   double memory_bytes_per_s = 0;
   double flops_fraction = 0;      ///< achieved part of the peak for GEMMs, 0..1 ...
   double bandwidth_fraction = 0;  ///< ... and of the memory bandwidth, where `achieved` has none
+  double compression_bandwidth_fraction = 0;  ///< the same for our compression kernels
   Nanoseconds layer_overhead_ns = 0;  ///< added to each pass of a layer: its kernels' launches
   std::vector<PublishedThroughput> throughput;          ///< layer times are scaled to meet one
   std::map<std::string, AchievedFractions> achieved{};  ///< by achieved_kind_names()

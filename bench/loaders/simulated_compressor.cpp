@@ -23,9 +23,11 @@ std::optional<CompressorCost> simulated_compressor_cost(const RunConfig& config,
   if (const auto found = given.find(compressor.id); found != given.end() && !found->second.rounds)
     return found->second;
   const Accelerator gpu = load_accelerator(config.compute.accelerator, accelerators_directory());
-  return modeled_cost(compressor_spec(compressor.id, compressor.options),
-                      loaded.workload.grad_dtype, ranks,
-                      {gpu.name, gpu.memory_bytes_per_s * gpu.bandwidth_fraction});
+  return modeled_cost(
+      compressor_spec(compressor.id, compressor.options), loaded.workload.grad_dtype, ranks,
+      {.name = gpu.name,
+       .bytes_per_s = gpu.memory_bytes_per_s * gpu.bandwidth_fraction,
+       .compression_bytes_per_s = gpu.memory_bytes_per_s * gpu.compression_bandwidth_fraction});
 }
 
 }  // namespace mergewise

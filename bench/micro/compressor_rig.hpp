@@ -35,15 +35,10 @@ inline void upload_uniform(Device& device, std::span<float> to) {
 
 class CompressorRig {
  public:
-  /// Throws InputError for an unknown id, UnsupportedError where there is no GPU.
-  CompressorRig(const std::string& id, std::size_t elements)
-      : CompressorRig(compressor_spec(id, {}, 1), elements, 1) {}
-  /// Acts as one of `ranks` ranks that all have the same gradient.
-  CompressorRig(const CompressorSpec& spec, std::size_t elements, std::uint32_t ranks,
-                std::size_t tensors = 1)
+  /// Throws UnsupportedError where there is no GPU.
+  CompressorRig(const CompressorSpec& spec, std::size_t elements, std::size_t tensors = 1)
       : compressor_(make_cuda_compressor(spec, as_cuda(*stream_))),
         bucket_(0, equal_sizes(elements, tensors)),
-        step_{.ranks = ranks},
         gradient_(allocate<float>(elements)),
         mean_(allocate<float>(elements)),
         state_(allocate<float>(elements * compressor_->state_floats())),
@@ -58,50 +53,60 @@ class CompressorRig {
     compressor_->compress(bucket_, step_, gradient_, state_, message_, scratch_, facts_.front());
     ++step_.iteration;
   }
-  /// Enqueues the decompression of the latest message.
-  void decompress() {
-    // The message's own size replaces the sizes that the ranks would have exchanged.
-    compressor_->decompress(bucket_, step_, message_,
-                            {&facts_.front().bytes, compressor_->has_variable_size() ? 1U : 0U},
-                            mean_);
-  }
 
-  /// Decompresses the latest message as if every rank had sent it in one part.
-  void decompress_gathered() {
-    if (compressor_->summed_as()) return decompress();
-    stream_->synchronize();
+  enum class Sent {
+    kLatest,     ///< Every rank has sent the latest message.
+    kSuccessive  ///< Each rank has sent the message of a further iteration.
+  };
+  /// Prepares decompress() for so many ranks' messages, each in one part. A sum is one message.
+  void gather(std::uint32_t ranks, Sent sent) {
+    step_.ranks = ranks;
+    const std::size_t messages = compressor_->summed_as() ? 1 : ranks;
+    received_ = device_->allocate(static_cast<Bytes>(message_.size() * messages));
     std::vector<std::byte> message(message_.size());
-    device_->download(message_.data(), message.data(), static_cast<Bytes>(message.size()));
-    CompressStats facts{};
-    device_->download(std::as_bytes(facts_).data(), reinterpret_cast<std::byte*>(&facts),
-                      sizeof(facts));
-    const auto received = allocate<std::byte>(message.size() * step_.ranks);
-    const auto sizes = allocate<std::uint64_t>(step_.ranks);
-    for (std::size_t rank = 0; rank < step_.ranks; ++rank) {
-      device_->upload(message.data(), &received[rank * message.size()],
-                      static_cast<Bytes>(message.size()));
-      device_->upload(reinterpret_cast<const std::byte*>(&facts.bytes),
-                      reinterpret_cast<std::byte*>(&sizes[rank]), sizeof(facts.bytes));
+    std::vector<std::uint64_t> sizes;
+    for (std::size_t rank = 0; rank < messages; ++rank) {
+      if (sent == Sent::kSuccessive) compress();
+      stream_->synchronize();
+      const auto bytes = static_cast<Bytes>(message.size());
+      device_->download(message_.data(), message.data(), bytes);
+      device_->upload(message.data(), received_->data() + rank * message.size(), bytes);
+      CompressStats facts{};
+      device_->download(std::as_bytes(facts_).data(), reinterpret_cast<std::byte*>(&facts),
+                        sizeof(facts));
+      sizes.push_back(facts.bytes);
     }
-    compressor_->decompress(bucket_, step_, received,
-                            sizes.first(compressor_->has_variable_size() ? sizes.size() : 0),
-                            mean_);
-    stream_->synchronize();
+    if (!compressor_->has_variable_size()) return;
+    sizes_ = allocate<std::uint64_t>(sizes.size());
+    device_->upload(std::as_bytes(std::span(sizes)).data(), std::as_writable_bytes(sizes_).data(),
+                    static_cast<Bytes>(sizes_.size_bytes()));
+  }
+  /// Enqueues the decompression of what gather() has left.
+  void decompress() {
+    compressor_->decompress(bucket_, step_, {received_->data(), received_bytes()}, sizes_, mean_);
   }
 
-  /// Returns the bytes that a single pass must move: the gradient, the message, and the
-  /// error-feedback state, which is both read and written.
+  /// Returns the bytes that the algorithm must move: the gradient, the message, and the
+  /// error-feedback state, which is both read and written. A quantizer with a scale for each tensor
+  /// must read its input twice, because it can encode nothing before it has seen all of it.
   [[nodiscard]] std::size_t compress_bytes() const {
-    return decompress_bytes() + 2 * state_.size_bytes();
+    const std::string& id = compressor_->spec().id;
+    const std::size_t reads = id == "terngrad" || id == "ef_signsgd" || id == "onebit" ? 2 : 1;
+    return reads * (gradient_.size_bytes() + state_.size_bytes()) + state_.size_bytes() +
+           message_.size();
   }
   [[nodiscard]] std::size_t decompress_bytes() const {
-    return message_.size() + mean_.size_bytes();
+    return received_bytes() + mean_.size_bytes();
   }
 
   [[nodiscard]] Device& device() { return *device_; }
   [[nodiscard]] Stream& stream() { return *stream_; }
 
  private:
+  [[nodiscard]] std::size_t received_bytes() const {
+    return static_cast<std::size_t>(received_->size());
+  }
+
   template <typename T>
   std::span<T> allocate(std::size_t count) {
     buffers_.push_back(device_->allocate(static_cast<Bytes>(count * sizeof(T))));
@@ -120,6 +125,8 @@ class CompressorRig {
   std::span<std::byte> message_;
   std::span<std::byte> scratch_;
   std::span<CompressStats> facts_;
+  std::unique_ptr<Buffer> received_;
+  std::span<std::uint64_t> sizes_;
 };
 
 }  // namespace mergewise

@@ -6,6 +6,7 @@
 #include "bench/device/cuda/cuda_device.hpp"
 #include "bench/micro/block_rig.hpp"
 #include "bench/micro/compressor_rig.hpp"
+#include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/ceilings.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -53,7 +55,17 @@ void copy(benchmark::State& state, std::int64_t elements) {
   state.counters["bytes/s"] = rate;
 }
 
-// A compressor whose buffers are set up, and whose stages have all run once.
+// Messages that are gathered are also decompressed for more ranks than one.
+const std::map<std::string, std::uint32_t> kDecodedRanks{
+    {"decompress", 1}, {"decompress_8", 8}, {"decompress_64", 64}};
+
+std::vector<std::string> stages_of(const CompressorSpec& spec) {
+  if (spec.bits != 0) return {"compress", "reduce", "decompress"};
+  if (make_host_compressor(spec)->summed_as()) return {"compress", "decompress"};
+  return {"compress", "decompress", "decompress_8", "decompress_64"};
+}
+
+// A compressor whose buffers are set up.
 class ReadyCompressor {
  public:
   ReadyCompressor(const std::string& id, std::int64_t elements) : id_(id), elements_(elements) {
@@ -61,25 +73,22 @@ class ReadyCompressor {
     const auto count = static_cast<std::size_t>(elements);
     if (compressor_spec(id).bits != 0) {
       blocks_ = std::make_unique<BlockRig>(compressor_spec(id), count, kRanks);
-      stages_ = blocks_->stages();
+      for (const BlockRig::Stage& stage : blocks_->stages()) stage.enqueue();
     } else {
-      messages_ = std::make_unique<CompressorRig>(id, count);
-      stages_ = {
-          {"compress", messages_->compress_bytes(), [this] { messages_->compress(); }},
-          {"decompress", messages_->decompress_bytes(), [this] { messages_->decompress(); }}};
+      messages_ = std::make_unique<CompressorRig>(compressor_spec(id, {}, 1), count);
     }
-    for (const BlockRig::Stage& stage : stages_) stage.enqueue();
-    stream().synchronize();
   }
 
   [[nodiscard]] bool is(const std::string& id, std::int64_t elements) const {
     return id == id_ && elements == elements_;
   }
 
-  // The bytes are those of the uncompressed gradient. "of copy" is the rate of the bytes that one
-  // pass must move, relative to the rate of a plain copy.
+  // The bytes are those of the uncompressed gradient. "of copy" is the rate of the bytes that the
+  // algorithm must move, relative to the rate of a plain copy.
   void measure(benchmark::State& state, const std::string& name) {
-    const BlockRig::Stage& stage = *std::ranges::find(stages_, name, &BlockRig::Stage::name);
+    const BlockRig::Stage stage = prepare(name);
+    stage.enqueue();
+    stream().synchronize();
     const Bytes gradient = 4 * elements_;
     const double ceiling = copy_ceiling(device(), gradient, kRepetitions);
     const double turns = best_rate(device(), stream(), 1, kRepetitions, stage.enqueue);
@@ -90,6 +99,18 @@ class ReadyCompressor {
   }
 
  private:
+  BlockRig::Stage prepare(const std::string& name) {
+    if (blocks_) {
+      const std::vector<BlockRig::Stage> stages = blocks_->stages();
+      return *std::ranges::find(stages, name, &BlockRig::Stage::name);
+    }
+    if (name == "compress") {
+      return {"compress", messages_->compress_bytes(), [this] { messages_->compress(); }};
+    }
+    messages_->gather(kDecodedRanks.at(name), CompressorRig::Sent::kSuccessive);
+    return {"decompress", messages_->decompress_bytes(), [this] { messages_->decompress(); }};
+  }
+
   Device& device() { return blocks_ ? blocks_->device() : messages_->device(); }
   Stream& stream() { return blocks_ ? blocks_->stream() : messages_->stream(); }
 
@@ -97,7 +118,6 @@ class ReadyCompressor {
   std::int64_t elements_;
   std::unique_ptr<BlockRig> blocks_;
   std::unique_ptr<CompressorRig> messages_;
-  std::vector<BlockRig::Stage> stages_;
 };
 
 // A name is ID/SIZE/iterations:1[/STAGE]. Users' filters expect the number of iterations before the
@@ -115,8 +135,7 @@ void add(const std::string& id, std::int64_t size, const std::string& stage,
 // they do.
 void add_compressor(const std::string& id, std::int64_t elements,
                     std::unique_ptr<ReadyCompressor>& latest) {
-  for (const std::string stage : {"compress", "reduce", "decompress"}) {
-    if (stage == "reduce" && compressor_spec(id).bits == 0) continue;
+  for (const std::string& stage : stages_of(compressor_spec(id))) {
     add(id, elements, stage, [=, &latest](benchmark::State& state) {
       if (!latest || !latest->is(id, elements)) {
         latest.reset();
@@ -153,7 +172,7 @@ void add_all(const GpuList& list, std::unique_ptr<ReadyCompressor>& latest) {
 std::string with_optional_stages(const std::string& filter) {
   std::string widened;
   for (const char c : filter) {
-    if (c == '$') widened += "(/compress|/reduce|/decompress)?(/manual_time)?";
+    if (c == '$') widened += "(/compress|/reduce|/decompress(_8|_64)?)?(/manual_time)?";
     widened += c;
   }
   return widened;

@@ -14,6 +14,7 @@ bandwidth_fraction: 0.7
 host_per_tensor_ns: 220000       # as in a100.yaml
 layer_overhead_ns: 30000
 node_gbps: 2966                  # NVLink: 18 links, for each of which NCCL assumes 20.6 GB/s
+compression_bandwidth_fraction: 0.88  # measured with our fp16 kernel
 network_gbps: 400                # for each GPU of NVIDIA's DGX
 pcie_gbps: 384                   # PCIe 5.0 x16, of which NCCL assumes 48 GB/s
 

@@ -41,6 +41,7 @@ Codec::Codec(const CompressorSpec& spec, std::uint32_t ranks,
     for_compressor = std::max(for_compressor, backend_->compressor().scratch_bytes(bucket));
     for_backend = std::max(for_backend, backend_->scratch_bytes(bucket));
   }
+  kernels_handle_flags_ = parts_.size() == 1 && backend_->kernels_handle_flags(buckets.front());
   stats_at_ = layout_.size();
   sizes_at_ = stats_at_ + sizeof(CompressStats) * parts_.size();
   scratch_bytes_ = sizes_at_ + kWordBytes * ranks_ * varying_parts();
@@ -61,12 +62,16 @@ void Codec::compress(const MwCall& call) {
   const std::uint64_t floats = compressor.state_floats();
   auto* const stats = at_byte<CompressStats>(call.scratch, stats_at_);
   const std::span shared(static_cast<std::byte*>(call.shared_scratch), shared_scratch_bytes_);
+  auto* const trailer = at_byte<std::uint64_t>(call.messages, trailer_at(call.iteration));
   std::uint64_t byte = 0;
   for (std::size_t index = 0; index < parts_.size(); ++index) {
     const Part& part = parts_[index];
     const std::uint64_t n = part.bucket.elements();
     const std::uint64_t bytes = part_bytes(part, call.iteration);
-    bind_workspace(call, part, shared.subspan(backend_at_));
+    Workspace workspace = workspace_of(call, part);
+    workspace.scratch = shared.subspan(backend_at_);
+    if (kernels_handle_flags_) workspace.sent_flag = trailer;
+    backend_->set_workspace(workspace);
     compressor.compress(part.bucket, step, {call.values + part.first_element, n},
                         {call.state + floats * part.first_element, floats * n},
                         {at_byte<std::byte>(call.messages, byte), bytes}, shared.first(backend_at_),
@@ -78,8 +83,9 @@ void Codec::compress(const MwCall& call) {
   if (compressor.spec().id == "randk" && floats == 0) {
     backend_->find_overflow({call.values, elements_}, stats);
   }
-  backend_->write({stats, parts_.size(), compressor.has_variable_size(),
-                   at_byte<std::uint64_t>(call.messages, byte)});
+  if (!kernels_handle_flags_) {
+    backend_->write({stats, parts_.size(), compressor.has_variable_size(), trailer});
+  }
 }
 
 void Codec::decompress(const MwCall& call) {
@@ -87,23 +93,26 @@ void Codec::decompress(const MwCall& call) {
   const CompressStep step{call.iteration, 0, ranks_};
   const std::uint64_t trailer = trailer_at(call.iteration);
   const std::uint64_t stride = message_bytes(call.iteration);
-  const std::uint64_t messages = compressor.summed_as() ? 1 : ranks_;
+  const std::uint32_t messages = compressor.summed_as() ? 1 : ranks_;
   const std::uint64_t sizes_of_part = compressor.has_variable_size() ? ranks_ : 0;
-  auto* const overall = at_byte<CompressStats>(call.scratch, stats_at_);
+  const OverflowFlags flags{.first = at_byte<std::uint64_t>(call.messages, trailer),
+                            .stride = stride / kWordBytes,
+                            .count = messages};
   auto* sizes = at_byte<std::uint64_t>(call.scratch, sizes_at_);
-  bind_workspace(call, parts_.front());
-  backend_->read({at_byte<std::uint64_t>(call.messages, trailer), stride / kWordBytes, messages,
-                  varying_parts(), sizes, overall});
+  backend_->set_workspace(workspace_of(call, parts_.front()));
+  backend_->read({.flags = flags, .parts = varying_parts(), .sizes = sizes});
   std::uint64_t byte = 0;
   for (const Part& part : parts_) {
-    bind_workspace(call, part);
+    Workspace workspace = workspace_of(call, part);
+    if (kernels_handle_flags_) workspace.received_flags = flags;
+    backend_->set_workspace(workspace);
     compressor.decompress(
         part.bucket, step, {at_byte<std::byte>(call.messages, byte), messages * stride - byte},
         {sizes, sizes_of_part}, {call.values + part.first_element, part.bucket.elements()}, stride);
     byte += part_bytes(part, call.iteration);
     sizes += sizes_of_part;
   }
-  backend_->spread_overflow(overall, {call.values, elements_});
+  if (!kernels_handle_flags_) backend_->spread_overflow(flags, {call.values, elements_});
 }
 
 std::uint64_t Codec::part_bytes(const Part& part, std::uint32_t iteration) const {
@@ -124,9 +133,11 @@ std::uint64_t Codec::message_bytes(std::uint32_t iteration) const {
   return padded(trailer_at(iteration) + kWordBytes * (1 + varying_parts()), kCollectiveAlignment);
 }
 
-void Codec::bind_workspace(const MwCall& call, const Part& part, std::span<std::byte> scratch) {
-  backend_->set_workspace(
-      {call.device, call.stream, at_byte<std::byte>(call.scratch, part.layout_at), scratch});
+Workspace Codec::workspace_of(const MwCall& call, const Part& part) {
+  return {.device = call.device,
+          .stream = call.stream,
+          .layout = at_byte<std::byte>(call.scratch, part.layout_at),
+          .scratch = {}};
 }
 
 }  // namespace mergewise::capi

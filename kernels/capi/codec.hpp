@@ -37,12 +37,13 @@ class Codec {
   [[nodiscard]] std::uint64_t varying_parts() const;
   [[nodiscard]] std::uint64_t trailer_at(std::uint32_t iteration) const;
   [[nodiscard]] std::uint64_t message_bytes(std::uint32_t iteration) const;
-  void bind_workspace(const MwCall& call, const Part& part, std::span<std::byte> scratch = {});
+  [[nodiscard]] static Workspace workspace_of(const MwCall& call, const Part& part);
 
   std::unique_ptr<DeviceBackend> backend_;
   std::uint32_t ranks_;
   std::vector<Part> parts_;
   std::uint64_t elements_ = 0;
+  bool kernels_handle_flags_ = false;
   std::vector<std::byte> layout_;
   // The scratch memory begins with the layout. The other areas follow at these byte offsets.
   std::uint64_t stats_at_ = 0;

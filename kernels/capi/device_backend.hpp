@@ -22,6 +22,9 @@ struct Workspace {
   void* stream = nullptr;
   const std::byte* layout = nullptr;  ///< a device copy of DeviceBackend::layout_of()
   std::span<std::byte> scratch;       ///< DeviceBackend::scratch_bytes() long, for compressing
+  /// These two are given only where DeviceBackend::kernels_handle_flags().
+  std::uint64_t* sent_flag = nullptr;
+  OverflowFlags received_flags{};
 };
 
 /// Returns the type of a call's elements. Throws InputError for an unknown one.
@@ -39,14 +42,18 @@ class DeviceBackend {
   /// Returns the scratch size that the primitives need beyond Compressor::scratch_bytes().
   [[nodiscard]] virtual std::uint64_t scratch_bytes(const BucketLayout& bucket) const = 0;
 
+  /// Returns whether the compressor can itself write the overflow flag of a message with this one
+  /// part, and spread the received ones, which saves two launches.
+  [[nodiscard]] virtual bool kernels_handle_flags(const BucketLayout& bucket) const = 0;
+
   /// Sets the workspace that the compressor and the functions below use from now on.
   virtual void set_workspace(const Workspace& workspace) = 0;
   /// Makes one of the counts in `stats` non-zero if a value is not finite.
   virtual void find_overflow(std::span<const float> values, CompressStats* stats) = 0;
   virtual void write(const WriteTrailer& trailer) = 0;
-  virtual void read(const ReadTrailers& trailers) = 0;
-  /// Sets all values to NaN if `stats` has counted a NaN.
-  virtual void spread_overflow(const CompressStats* stats, std::span<float> values) = 0;
+  virtual void read(const ReadSizes& sizes) = 0;
+  /// Sets all values to NaN if a flag is set.
+  virtual void spread_overflow(const OverflowFlags& flags, std::span<float> values) = 0;
 };
 
 [[nodiscard]] std::unique_ptr<DeviceBackend> make_device_backend(const CompressorSpec& spec);

@@ -21,6 +21,7 @@ class HostDeviceBackend final : public DeviceBackend {
   [[nodiscard]] Compressor& compressor() const override { return *compressor_; }
   [[nodiscard]] std::vector<std::byte> layout_of(const BucketLayout&) const override { return {}; }
   [[nodiscard]] std::uint64_t scratch_bytes(const BucketLayout&) const override { return 0; }
+  [[nodiscard]] bool kernels_handle_flags(const BucketLayout&) const override { return false; }
 
   void set_workspace(const Workspace&) override {}
   void find_overflow(std::span<const float> values, CompressStats* stats) override {
@@ -29,9 +30,11 @@ class HostDeviceBackend final : public DeviceBackend {
     stats->nans += found;
   }
   void write(const WriteTrailer& trailer) override { trailer(0); }
-  void read(const ReadTrailers& trailers) override { trailers(0); }
-  void spread_overflow(const CompressStats* stats, std::span<float> values) override {
-    if (stats->nans == 0) return;
+  void read(const ReadSizes& sizes) override {
+    for (std::uint64_t j = 0; j < sizes.count(); ++j) sizes(j);
+  }
+  void spread_overflow(const OverflowFlags& flags, std::span<float> values) override {
+    if (!flags.any()) return;
     std::fill(values.begin(), values.end(), std::numeric_limits<float>::quiet_NaN());
   }
 

@@ -5,13 +5,11 @@
 
 #include "kernels/primitives/compress_stats.hpp"
 #include "kernels/primitives/host_device.hpp"
+#include "kernels/primitives/overflow_flags.hpp"
 
 #include <cstdint>
 
 namespace mergewise::capi {
-
-/// These bits are NaN in fp32, fp16 and bf16, so the flag also survives an all-reduce.
-inline constexpr std::uint64_t kOverflowed = ~std::uint64_t{0};
 
 struct WriteTrailer {
   const CompressStats* stats;  ///< of each part
@@ -29,25 +27,15 @@ struct WriteTrailer {
   }
 };
 
-struct ReadTrailers {
-  const std::uint64_t* first;  ///< the trailer of the first message
-  std::uint64_t stride;        ///< in words
-  std::uint64_t messages;
-  std::uint64_t varying_parts;
-  /// Receives the size of the first part in each message, then of the second part, and so on.
+/// Copies the size of the first part from each message, then of the second part, and so on.
+struct ReadSizes {
+  OverflowFlags flags;  ///< with which the trailers begin
+  std::uint64_t parts;
   std::uint64_t* sizes;
-  CompressStats* overall;  ///< counts one NaN for each message whose flag is set
 
-  MERGEWISE_HD void operator()(std::uint64_t /*thread*/) const {
-    std::uint64_t flags = 0;
-    for (std::uint64_t message = 0; message < messages; ++message) {
-      const std::uint64_t* const trailer = first + message * stride;
-      flags += trailer[0] != 0 ? 1 : 0;
-      for (std::uint64_t part = 0; part < varying_parts; ++part) {
-        sizes[part * messages + message] = trailer[1 + part];
-      }
-    }
-    *overall = CompressStats{0, flags, 0};
+  [[nodiscard]] std::uint64_t count() const { return parts * flags.count; }
+  MERGEWISE_HD void operator()(std::uint64_t j) const {
+    sizes[j] = flags.first[j % flags.count * flags.stride + 1 + j / flags.count];
   }
 };
 

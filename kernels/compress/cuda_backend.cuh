@@ -4,6 +4,7 @@
 #pragma once
 
 #include "kernels/compress/arguments.hpp"
+#include "kernels/compress/compact_top_k.hpp"
 #include "kernels/compress/cuda_workspace.hpp"
 #include "kernels/cuda/memory.cuh"
 #include "kernels/primitives/bucket_layout.hpp"
@@ -13,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <type_traits>
 #include <vector>
 
 namespace mergewise {
@@ -101,6 +103,7 @@ namespace cuda {
 
 [[maybe_unused]] __global__ static void set_facts_kernel(CompressStats* stats,
                                                          CompressStats value) {
+  follow_previous_kernel();
   if (grid_thread() == 0) *stats = value;
 }
 
@@ -116,20 +119,30 @@ class CudaBackend {
   template <typename Algorithm>
   void compress(Algorithm, CompressArguments arguments, const BucketLayout& layout,
                 const CompressStats& stats) {
-    launch(Kernel{"set_facts", &cuda::set_facts_kernel}, {1, kWarp}, stream(), arguments.stats,
-           stats);
+    const bool only_selects =
+        (std::is_same_v<Algorithm, TopK> || std::is_same_v<Algorithm, CompactTopK>) &&
+        arguments.settings.selected > 0;
+    if (!only_selects) {
+      launch(Kernel{"set_facts", &cuda::set_facts_kernel}, {1, kWarp}, stream(), arguments.stats,
+             stats);
+    }
     move_layout(arguments, layout);
     const std::span<std::byte> provided =
         workspace_ != nullptr ? workspace_->scratch : std::span<std::byte>();
     DeviceMemory borrowed(provided.data(), provided.size());
-    Algorithm::compress(CudaPrimitives(stream(), workspace_ != nullptr ? &borrowed : &scratch_),
-                        arguments);
+    CudaPrimitives on(stream(), workspace_ != nullptr ? &borrowed : &scratch_);
+    on.set_chores({.starts_stats = only_selects,
+                   .message_bytes = stats.bytes,
+                   .overflow_flag = workspace_ != nullptr ? workspace_->sent_flag : nullptr});
+    Algorithm::compress(on, arguments);
   }
 
   template <typename Algorithm>
   void decompress(Algorithm, DecompressArguments arguments, const BucketLayout& layout) const {
     move_layout(arguments, layout);
-    Algorithm::decompress(CudaPrimitives(stream(), nullptr), arguments);
+    CudaPrimitives on(stream(), nullptr);
+    if (workspace_ != nullptr) on.set_overflow_flags(workspace_->received_flags);
+    Algorithm::decompress(on, arguments);
   }
 
  private:

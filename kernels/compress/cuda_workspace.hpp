@@ -4,8 +4,10 @@
 #pragma once
 
 #include "kernels/compress/compressor.hpp"
+#include "kernels/primitives/overflow_flags.hpp"
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <vector>
@@ -16,6 +18,10 @@ struct CudaWorkspace {
   void* stream = nullptr;             ///< a cudaStream_t
   const std::byte* layout = nullptr;  ///< a device copy of the bucket's packed_layout()
   std::span<std::byte> scratch;       ///< for CudaPrimitives, aligned to 256 bytes
+  /// Only plain top-k of a bucket with elements may be given these two. Its kernels then write the
+  /// sent flag, and make the mean NaN if a received one is set.
+  std::uint64_t* sent_flag = nullptr;
+  OverflowFlags received_flags{};
 };
 
 /// Serializes a layout for the device. The size is a multiple of 8 bytes, and the device's copy

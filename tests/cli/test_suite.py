@@ -153,15 +153,16 @@ def test_modeled_costs_follow_the_accelerator_the_ranks_and_the_gradients_type(p
 
     full, half = costs("fp32"), costs("bf16")
     (_, least), (small, before), (large, after), (most, longest) = full["h100", 2]["compress"]["points"]
-    # 8 launches of 3 us, or 2 up to 32768 elements, and 13 bytes for each element of 4 at 70 % of 3350 GB/s.
-    assert (small, large) == (4 * 32768, 4 * 32769)
-    assert (least, after - before) == pytest.approx((6000, 18000), abs=0.1)
-    assert (longest - 24000) / most == pytest.approx(13 / 4 / 2345, rel=0.01)
-    assert full["v100", 2]["compress"]["points"][-1][1] - 24000 > 3 * (longest - 24000)
-    two, four = (full["h100", ranks]["decompress"] for ranks in (2, 4))
-    assert two["a_ns"] == four["a_ns"] == 3000 and two["b_ns_per_byte"] < four["b_ns_per_byte"]
+    # 4 launches of 2 us and a wait of 19, or one and 9.5 up to 16384 elements. An element of 4 bytes moves 12.57 at
+    # 70 % of 3350 GB/s, and takes 0.31 ps more.
+    assert (small, large) == (4 * 16384, 4 * 16385)
+    assert (least, after - before) == pytest.approx((11500, 15500), abs=0.1)
+    assert (longest - 27000) / most == pytest.approx((12.57 / 2345 + 0.31e-3) / 4, rel=0.01)
+    assert full["v100", 2]["compress"]["points"][-1][1] - 27000 > 3 * (longest - 27000)
+    two, four = (full["h100", ranks]["decompress"]["points"] for ranks in (2, 4))
+    assert all(size == same and fewer < more for (size, fewer), (same, more) in zip(two, four, strict=True))
     most, longest = half["h100", 2]["compress"]["points"][-1]
-    assert (longest - 27000) / most == pytest.approx(19 / 2 / 2345, rel=0.01)
+    assert (longest - 29000) / most == pytest.approx((18.57 / 2345 + 0.31e-3) / 2, rel=0.01)
 
 
 def test_every_compressor_has_modeled_costs(program, make_config):

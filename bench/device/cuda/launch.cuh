@@ -62,6 +62,18 @@ inline const char* loading_advice(cudaError_t error) {
   return "";
 }
 
+/// Throws BackendError with the kernel's name if its launch has failed.
+inline void check_launch(const char* name, const LaunchShape& shape) {
+  if (const cudaError_t error = cudaGetLastError(); error != cudaSuccess) {
+    throw BackendError(
+        std::string("kernel ") + name + " with " + std::to_string(shape.grid.x) + " x " +
+        std::to_string(shape.grid.y) + " x " + std::to_string(shape.grid.z) + " blocks of " +
+        std::to_string(shape.block.x) + " x " + std::to_string(shape.block.y) + " x " +
+        std::to_string(shape.block.z) + " threads and " + std::to_string(shape.shared_bytes) +
+        " bytes of shared memory failed: " + cudaGetErrorString(error) + loading_advice(error));
+  }
+}
+
 /// Enqueues the kernel on the stream, and copies the arguments. Throws BackendError with the
 /// kernel's name if the launch fails. An error during execution surfaces in a later CUDA call.
 template <typename... Parameters>
@@ -73,14 +85,53 @@ void launch(const Kernel<Parameters...>& kernel, const LaunchShape& shape, cudaS
   fake_cuda::launch(kernel.name, shape.grid, shape.block, shape.shared_bytes, stream,
                     [function = kernel.function, arguments...] { function(arguments...); });
 #endif
-  if (const cudaError_t error = cudaGetLastError(); error != cudaSuccess) {
-    throw BackendError(
-        std::string("kernel ") + kernel.name + " with " + std::to_string(shape.grid.x) + " x " +
-        std::to_string(shape.grid.y) + " x " + std::to_string(shape.grid.z) + " blocks of " +
-        std::to_string(shape.block.x) + " x " + std::to_string(shape.block.y) + " x " +
-        std::to_string(shape.block.z) + " threads and " + std::to_string(shape.shared_bytes) +
-        " bytes of shared memory failed: " + cudaGetErrorString(error) + loading_advice(error));
+  check_launch(kernel.name, shape);
+}
+
+#if defined(__CUDACC__)
+/// Returns whether kernels can overlap on the current GPU. Its compute capability does not tell:
+/// the driver may have compiled older PTX for it, in which follow_previous_kernel() does nothing.
+/// All kernels are built for the same targets, so any of them gives the answer.
+inline bool kernels_can_overlap(const void* kernel) {
+  constexpr int kFirstTarget = 90;
+  constexpr int kFirstDriverThatCaptures = 12030;  // such launches in a graph
+  static thread_local int asked = -1;
+  static thread_local bool answer = false;
+  int gpu = 0;
+  if (cudaGetDevice(&gpu) != cudaSuccess) return false;
+  if (gpu == asked) return answer;
+  cudaFuncAttributes code{};
+  int driver = 0;
+  if (cudaFuncGetAttributes(&code, kernel) != cudaSuccess)
+    return false;  // So will the launch fail.
+  (void)cudaDriverGetVersion(&driver);
+  asked = gpu;
+  return answer = code.ptxVersion >= kFirstTarget && driver >= kFirstDriverThatCaptures;
+}
+#endif
+
+/// Does the same as launch(), but from Hopper on the kernel may start before the stream's previous
+/// one has ended (programmatic dependent launch). It must call follow_previous_kernel().
+template <typename... Parameters>
+void launch_overlapping(const Kernel<Parameters...>& kernel, const LaunchShape& shape,
+                        cudaStream_t stream, std::type_identity_t<Parameters>... arguments) {
+#if defined(__CUDACC__)
+  if (!kernels_can_overlap(reinterpret_cast<const void*>(kernel.function))) {
+    return launch(kernel, shape, stream, arguments...);
   }
+  cudaLaunchAttribute overlap{};
+  overlap.id = cudaLaunchAttributeProgrammaticStreamSerialization;
+  overlap.val.programmaticStreamSerializationAllowed = 1;
+  const cudaLaunchConfig_t config{shape.grid, shape.block, shape.shared_bytes, stream, &overlap, 1};
+  (void)cudaLaunchKernelEx(&config, kernel.function, arguments...);
+#else
+  fake_cuda::launch(kernel.name, shape.grid, shape.block, shape.shared_bytes, stream,
+                    [function = kernel.function, arguments...] {
+                      function(arguments...);
+                      simt::Executor::instance().require_wait_for_previous();
+                    });
+#endif
+  check_launch(kernel.name, shape);
 }
 
 }  // namespace mergewise

@@ -22,16 +22,20 @@
 /// MERGEWISE_LAUNCH_BOUNDS precedes the name of a kernel whose blocks may have kMaxBlockThreads
 /// threads. Such a kernel cannot be launched unless the compiler limits its registers. The
 /// second bound asks for one block per multiprocessor, or the compiler may spill to fit two.
+/// MERGEWISE_BLOCKS_AT_ONCE stands there instead to limit the registers so that this many blocks of
+/// this size fit into a multiprocessor. They may have 1024 threads together.
 #if defined(__CUDACC__)
 #define MERGEWISE_UNROLL _Pragma("unroll 8")
 #define MERGEWISE_UNROLL_ALL _Pragma("unroll")
 #define MERGEWISE_NO_UNROLL _Pragma("unroll 1")
 #define MERGEWISE_LAUNCH_BOUNDS __launch_bounds__(kMaxBlockThreads, 1)
+#define MERGEWISE_BLOCKS_AT_ONCE(threads, blocks) __launch_bounds__(threads, blocks)
 #else
 #define MERGEWISE_UNROLL
 #define MERGEWISE_UNROLL_ALL
 #define MERGEWISE_NO_UNROLL
 #define MERGEWISE_LAUNCH_BOUNDS
+#define MERGEWISE_BLOCKS_AT_ONCE(threads, blocks)
 #endif
 
 namespace mergewise {
@@ -60,6 +64,16 @@ __device__ __forceinline__ std::uint64_t grid_threads() {
   return std::uint64_t{gridDim.x} * blockDim.x;
 }
 __device__ __forceinline__ unsigned lane_of_warp() { return threadIdx.x % kWarp; }
+
+/// Waits until the stream's previous kernel has ended, and then lets the next one start. After
+/// launch_overlapping(), every thread must call this before it writes global memory, or reads what
+/// the previous kernel writes. With this order, at most two kernels are unfinished at a time.
+__device__ __forceinline__ void follow_previous_kernel() {
+#if !defined(__CUDACC__) || __CUDA_ARCH__ >= 900
+  cudaGridDependencySynchronize();
+  cudaTriggerProgrammaticLaunchCompletion();
+#endif
+}
 
 /// Loads a T in one access, whatever type the memory has. The address must be aligned for T.
 template <typename T>

@@ -69,7 +69,8 @@ SimulatedWorkload from_profile(const std::filesystem::path& file, bool own_costs
 KernelDevice kernels_on(const std::string& id, const SimulateConfig& config) {
   const Accelerator accelerator = load_accelerator(id, accelerators_directory());
   return {accelerator.name, accelerator.memory_bytes_per_s * accelerator.bandwidth_fraction,
-          config.memory.gpu_bytes ? config.memory.gpu_bytes : accelerator.memory_bytes};
+          config.memory.gpu_bytes ? config.memory.gpu_bytes : accelerator.memory_bytes,
+          accelerator.memory_bytes_per_s * accelerator.compression_bandwidth_fraction};
 }
 
 // A workload file or a profile does not name its GPU, so the config must name exactly one.

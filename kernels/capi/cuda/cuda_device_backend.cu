@@ -55,19 +55,28 @@ class CudaDeviceBackend final : public DeviceBackend {
     return std::max(sums, CudaPrimitives::top_k_scratch(n));
   }
 
+  [[nodiscard]] bool kernels_handle_flags(const BucketLayout& bucket) const override {
+    const CompressorSpec& spec = compressor_->spec();
+    return spec.id == "topk" && !spec.compact_entries && bucket.elements() > 0;
+  }
+
   void set_workspace(const Workspace& workspace) override {
     // This library has a copy of CUDA's runtime to itself, and calls come from several threads.
     check_cuda(cudaSetDevice(workspace.device), "selecting the GPU");
-    workspace_ = {workspace.stream, workspace.layout, workspace.scratch};
+    workspace_ = {.stream = workspace.stream,
+                  .layout = workspace.layout,
+                  .scratch = workspace.scratch,
+                  .sent_flag = workspace.sent_flag,
+                  .received_flags = workspace.received_flags};
   }
   void find_overflow(std::span<const float> values, CompressStats* stats) override {
     on().for_each_counted(values.size(), GradientWithResidual{values.data(), nullptr}, OnlyCount{},
                           stats);
   }
   void write(const WriteTrailer& trailer) override { on().for_each(1, trailer); }
-  void read(const ReadTrailers& trailers) override { on().for_each(1, trailers); }
-  void spread_overflow(const CompressStats* stats, std::span<float> values) override {
-    on().for_each_if(stats, values.size(), SetNan{values.data()});
+  void read(const ReadSizes& sizes) override { on().for_each(sizes.count(), sizes); }
+  void spread_overflow(const OverflowFlags& flags, std::span<float> values) override {
+    on().for_each_if_overflowed(flags, values.size(), SetNan{values.data()});
   }
 
  private:

@@ -13,7 +13,7 @@
 #include "kernels/primitives/cuda/sums.cuh"
 #include "kernels/primitives/cuda/thresholds.cuh"
 #include "kernels/primitives/cuda/top_k.cuh"
-#include "kernels/primitives/cuda/top_k_spans.cuh"
+#include "kernels/primitives/cuda/top_k_rows.cuh"
 #include "kernels/primitives/sums.hpp"
 
 #include <algorithm>
@@ -31,6 +31,11 @@ class CudaPrimitives {
   /// use the same stream. Sums need at most 12 bytes per chunk.
   CudaPrimitives(cudaStream_t stream, DeviceMemory* scratch) : stream_(stream), scratch_(scratch) {}
 
+  /// Gives top-k work to do on the side. It does that only if it has elements and entries.
+  void set_chores(const cuda::SelectionChores& chores) { chores_ = chores; }
+  /// If one of these flags is set, mean_of_ascending() gives NaN.
+  void set_overflow_flags(const OverflowFlags& flags) { flags_ = flags; }
+
   /// Returns the scratch size for top-k of n elements: 0 for a small n, else about 4 n bytes.
   static std::uint64_t top_k_scratch(std::uint64_t n) {
     return n <= cuda::kHeldByBlock ? 0 : cuda::Spans::bytes(n);
@@ -39,14 +44,16 @@ class CudaPrimitives {
   template <typename F>
   void for_each(std::uint64_t count, const F& f) const {
     if (count == 0) return;
-    launch(Kernel{"for_each", &cuda::for_each_kernel<F>}, shape(count), stream_, count, f);
+    launch_overlapping(Kernel{"for_each", &cuda::for_each_kernel<F>}, shape(count), stream_, count,
+                       f);
   }
 
   template <typename F>
-  void for_each_if(const CompressStats* stats, std::uint64_t count, const F& f) const {
+  void for_each_if_overflowed(const OverflowFlags& flags, std::uint64_t count, const F& f) const {
     if (count == 0) return;
-    launch(Kernel{"for_each_if", &cuda::for_each_if_kernel<F>}, shape(count), stream_, stats, count,
-           f);
+    // Few blocks, because every warp reads the flags, and mostly nothing else happens.
+    launch_overlapping(Kernel{"for_each_if_overflowed", &cuda::for_each_if_overflowed_kernel<F>},
+                       shape(std::min<std::uint64_t>(count, 1U << 18)), stream_, flags, count, f);
   }
 
   template <typename Source, typename F>
@@ -76,8 +83,8 @@ class CudaPrimitives {
     if (bucket.elements == 0) return;
     // Few threads, because all of them look at each chunk that is not wanted.
     const dim3 blocks(static_cast<unsigned>(std::min(bucket.chunk_count, kMaxBlocks)));
-    launch(Kernel{"for_each_element", &cuda::for_each_element_kernel<Wanted, F>},
-           {blocks, 2 * kWarp}, stream_, bucket, wanted, f);
+    launch_overlapping(Kernel{"for_each_element", &cuda::for_each_element_kernel<Wanted, F>},
+                       {blocks, 2 * kWarp}, stream_, bucket, wanted, f);
   }
 
   template <typename Source, typename F>
@@ -174,7 +181,7 @@ class CudaPrimitives {
     const dim3 blocks(static_cast<unsigned>(cuda::tiles_of(n, cuda::kRange)));
     launch(Kernel{"mean_of_ascending", &cuda::mean_of_ascending_kernel<Entries>},
            {blocks, cuda::kRangeThreads, sizeof(float) * cuda::kRange}, stream_, n, count, ranks,
-           entries, factor, mean);
+           entries, factor, flags_, mean);
   }
 
   template <typename F>
@@ -186,11 +193,11 @@ class CudaPrimitives {
     const dim3 grid(std::min(bucket.tensors, kMaxColumns), static_cast<unsigned>(rows));
     // A sample has at least 256 elements, and more only if its tensor is large.
     const unsigned threads = bucket.elements <= 65536 ? 2 * kWarp : 256;
-    launch(Kernel{"gather_samples", &cuda::gather_samples_kernel<F>}, {grid, threads}, stream_,
-           bucket, key, density, magnitude, scratch);
-    launch(Kernel{"select_samples", &cuda::select_samples_kernel},
-           {grid.x, searchers_for(bucket.elements / 4096)}, stream_, bucket, key, density, scratch,
-           thresholds);
+    launch_overlapping(Kernel{"gather_samples", &cuda::gather_samples_kernel<F>}, {grid, threads},
+                       stream_, bucket, key, density, magnitude, scratch);
+    launch_overlapping(Kernel{"select_samples", &cuda::select_samples_kernel},
+                       {grid.x, searchers_for(bucket.elements / 4096)}, stream_, bucket, key,
+                       density, scratch, thresholds);
   }
 
  private:
@@ -235,37 +242,24 @@ class CudaPrimitives {
   }
 
   template <typename Input>
-  void select(const Input& input, const cuda::Selection& selection) const {
+  void select(const Input& input, cuda::Selection selection) const {
+    selection.chores = chores_;
     const std::uint64_t n = selection.n;
     if (n <= cuda::kHeldByBlock) {
-      launch(Kernel{"top_k_of_block", &cuda::top_k_of_block_kernel<Input>},
-             {1, searchers_for(cuda::tiles_of(n, cuda::kHeldByWarp) * kWarp)}, stream_, input,
-             selection);
+      launch_overlapping(Kernel{"top_k_of_block", &cuda::top_k_of_block_kernel<Input>},
+                         {1, searchers_for(cuda::tiles_of(n, cuda::kRowTile) * kWarp)}, stream_,
+                         input, selection);
       return;
     }
     cuda::Spans spans(n);
     spans.place_in(scratch_->at_least(top_k_scratch(n)));
-    if constexpr (Input::kSampled) {
-      const std::uint32_t samples = cuda::samples_of(n);
-      launch(Kernel{"sample_bound", &cuda::sample_bound_kernel<Input>},
-             {1, samples / cuda::kSamplesOfThread}, stream_, input, n,
-             cuda::rank_of_bound(n, selection.k, samples), spans.state);
-    }
-    const LaunchShape warps{spans.blocks(), cuda::kSpanThreads};
-    launch(Kernel{"list_candidates", &cuda::list_candidates_kernel<Input>}, warps, stream_, input,
-           selection, spans);
-    for (unsigned digit = 0; digit < cuda::kDigits; ++digit) {
-      launch(Kernel{"search_digit", &cuda::search_digit_kernel<Input>}, warps, stream_, input,
-             selection, spans, digit);
-    }
-    launch(Kernel{"count_reaching", &cuda::count_reaching_kernel<Input>}, warps, stream_, input,
-           selection, spans);
-    launch(Kernel{"write_entries", &cuda::write_entries_kernel<Input>}, warps, stream_, input,
-           selection, spans);
+    cuda::select_from_spans(input, selection, spans, stream_);
   }
 
   cudaStream_t stream_;
   DeviceMemory* scratch_;
+  cuda::SelectionChores chores_;
+  OverflowFlags flags_;
 };
 
 }  // namespace mergewise

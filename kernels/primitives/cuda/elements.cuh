@@ -11,6 +11,7 @@
 #include "kernels/primitives/bytes.hpp"
 #include "kernels/primitives/compress_stats.hpp"
 #include "kernels/primitives/finite.hpp"
+#include "kernels/primitives/overflow_flags.hpp"
 
 #include <cmath>
 #include <cstddef>
@@ -94,7 +95,7 @@ __device__ inline Strided of_grid(std::uint64_t count) {
 template <unsigned kAhead = 4, typename Load, typename Use>
 __device__ void for_each_loaded(const Strided& places, const Load& load, const Use& use) {
   for (std::uint64_t i = places.begin; i < places.end; i += kAhead * places.step) {
-    float loaded[kAhead] = {};
+    decltype(load(i)) loaded[kAhead] = {};
     MERGEWISE_UNROLL_ALL
     for (unsigned a = 0; a < kAhead; ++a) {
       if (i + a * places.step < places.end) loaded[a] = load(i + a * places.step);
@@ -108,15 +109,16 @@ __device__ void for_each_loaded(const Strided& places, const Load& load, const U
 
 template <typename F>
 __global__ void for_each_kernel(std::uint64_t count, F f) {
+  follow_previous_kernel();
   for (std::uint64_t i = grid_thread(); i < count; i += grid_threads()) f(i);
 }
 
-/// Does nothing unless a NaN or an infinity was counted.
+/// Does nothing unless a flag is set.
 template <typename F>
-__global__ void for_each_if_kernel(const CompressStats* stats, std::uint64_t count, F f) {
-  if (stats->nans > 0 || stats->infinities > 0) {
-    for (std::uint64_t i = grid_thread(); i < count; i += grid_threads()) f(i);
-  }
+__global__ void for_each_if_overflowed_kernel(OverflowFlags flags, std::uint64_t count, F f) {
+  follow_previous_kernel();
+  if (__any_sync(kFullWarp, flags.any(lane_of_warp(), kWarp) ? 1 : 0) == 0) return;
+  for (std::uint64_t i = grid_thread(); i < count; i += grid_threads()) f(i);
 }
 
 template <typename Source, typename F>
@@ -130,6 +132,7 @@ __global__ void for_each_counted_kernel(std::uint64_t count, Source source, F f,
 /// A block takes a chunk at a time, so that its threads know the tensor without looking for it.
 template <typename Wanted, typename F>
 __global__ void for_each_element_kernel(BucketView bucket, Wanted wanted, F f) {
+  follow_previous_kernel();
   for (std::uint64_t c = blockIdx.x; c < bucket.chunk_count; c += gridDim.x) {
     const Chunk chunk = chunk_of(bucket, c);
     if (!wanted(chunk.tensor)) continue;

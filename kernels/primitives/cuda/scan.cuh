@@ -43,10 +43,25 @@ __device__ Scanned<T> block_scan(T value) {
   return {before, all};
 }
 
+/// Returns whether the condition holds in any thread. All threads of the block, which has kWarps
+/// warps, must call this. It is a barrier, and two calls need another one between them.
+template <unsigned kWarps>
+__device__ bool block_any(bool condition) {
+  __shared__ unsigned of_warps[kWarps];
+  const unsigned lanes = __ballot_sync(kFullWarp, condition ? 1 : 0);
+  if (lane_of_warp() == 0) of_warps[threadIdx.x / kWarp] = lanes;
+  __syncthreads();
+  unsigned all = 0;
+  MERGEWISE_UNROLL_ALL
+  for (unsigned w = 0; w < kWarps; ++w) all |= of_warps[w];
+  return all != 0;
+}
+
 /// The location of the `wanted`-th largest element in a histogram.
 struct Found {
   std::uint32_t bin;
   std::uint64_t wanted;  ///< the element's rank within that bin
+  std::uint64_t count;   ///< of that bin
 };
 
 /// Finds the `wanted`-th largest element, or the smallest if there are fewer, and calls
@@ -67,7 +82,7 @@ __device__ std::uint64_t find_bin(const Count* histogram, std::uint32_t bins, st
   if (above < wanted && wanted <= above + own) {
     std::uint32_t bin = end - 1;
     while (above + histogram[bin] < wanted) above += histogram[bin--];
-    found(Found{bin, wanted - above});
+    found(Found{bin, wanted - above, histogram[bin]});
   }
   return scanned.all;
 }

@@ -25,14 +25,15 @@ __device__ inline Sample sample_of_tensor(const BucketView& bucket, const RngKey
 template <typename F>
 __global__ void gather_samples_kernel(BucketView bucket, RngKey key, double density, F magnitude,
                                       float* samples) {
+  follow_previous_kernel();
   for (std::uint32_t tensor = blockIdx.x; tensor < bucket.tensors; tensor += gridDim.x) {
     const Sample sample = sample_of_tensor(bucket, key, density, tensor);
     const std::uint64_t begin = begin_of(bucket, tensor);
     const std::uint64_t stride = std::uint64_t{gridDim.y} * blockDim.x;
-    for (std::uint64_t j = std::uint64_t{blockIdx.y} * blockDim.x + threadIdx.x; j < sample.count;
-         j += stride) {
-      samples[begin + j] = magnitude(begin + sample.place(j));
-    }
+    for_each_loaded(
+        {std::uint64_t{blockIdx.y} * blockDim.x + threadIdx.x, stride, sample.count},
+        [&](std::uint64_t j) { return magnitude(begin + sample.place(j)); },
+        [&](std::uint64_t j, float sampled) { samples[begin + j] = sampled; });
   }
 }
 
@@ -40,14 +41,16 @@ __global__ void gather_samples_kernel(BucketView bucket, RngKey key, double dens
 /// It reads 12 bytes per 100 elements, and writes 4 per tensor.
 [[maybe_unused]] __global__ static void MERGEWISE_LAUNCH_BOUNDS select_samples_kernel(
     BucketView bucket, RngKey key, double density, const float* samples, float* thresholds) {
+  follow_previous_kernel();
   for (std::uint32_t tensor = blockIdx.x; tensor < bucket.tensors; tensor += gridDim.x) {
     const Sample sample = sample_of_tensor(bucket, key, density, tensor);
     const float* const own = samples + begin_of(bucket, tensor);
-    const Search search = search_in_block(sample.selected, [&](const DigitHistogram& histogram) {
-      for_each_loaded<8>(
-          {threadIdx.x, blockDim.x, sample.count}, [&](std::uint64_t j) { return own[j]; },
-          [&](std::uint64_t /*place*/, float magnitude) { histogram.count(magnitude); });
-    });
+    const Search search =
+        search_in_block(Search::start(sample.selected), [&](const DigitHistogram& histogram) {
+          for_each_loaded<8>(
+              {threadIdx.x, blockDim.x, sample.count}, [&](std::uint64_t j) { return own[j]; },
+              [&](std::uint64_t /*place*/, float magnitude) { histogram.count(magnitude); });
+        });
     if (threadIdx.x == 0) thresholds[tensor] = search.threshold();
   }
 }

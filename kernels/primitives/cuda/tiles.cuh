@@ -32,6 +32,11 @@ __device__ void for_each_tile(std::uint64_t n, const F& f) {
 struct alignas(16) AlignedFloat4 {
   float values[4];
 };
+struct alignas(16) AlignedWords4 {
+  std::uint32_t values[4];
+};
+
+__device__ inline float quiet_nan() { return float_of(0x7FC00000); }
 
 template <typename T>
 __device__ bool is_aligned_for(const void* address) {

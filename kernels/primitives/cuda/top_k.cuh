@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Selects the k largest magnitudes on a GPU, in the order of their indices. This file has the
 // shared parts and the kernel for small buckets, in which one block holds all elements in its
-// registers. top_k_spans.cuh handles large buckets. cub::DeviceTopK keeps no order of ties or
-// indices, and cub::DeviceRadixSort of all pairs moves 8 n bytes 4 times.
+// registers. top_k_spans.cuh and top_k_rows.cuh handle large buckets. cub::DeviceTopK keeps no
+// order of ties or indices, and cub::DeviceRadixSort of all pairs moves 8 n bytes 4 times.
 #pragma once
 
 #include "kernels/primitives/cuda/radix_select.cuh"
 #include "kernels/primitives/cuda/top_k_inputs.cuh"
+#include "kernels/primitives/overflow_flags.hpp"
 #include "kernels/primitives/sparse_entries.hpp"
 
 #include <cmath>
@@ -15,6 +16,13 @@
 
 namespace mergewise::cuda {
 
+/// Small jobs of a compressor that a selection does on the side, which saves a launch for each.
+struct SelectionChores {
+  bool starts_stats = false;  ///< whether it first sets the stats to `message_bytes` and no counts
+  std::uint64_t message_bytes = 0;
+  std::uint64_t* overflow_flag = nullptr;  ///< unless it is null, it receives kOverflowed or 0
+};
+
 /// The sizes and the outputs of one top-k.
 struct Selection {
   std::uint64_t n;
@@ -22,6 +30,12 @@ struct Selection {
   SparseEntries entries;    ///< aligned to 4 bytes
   CompressStats* stats;     ///< may be null
   std::uint64_t* selected;  ///< may be null
+  SelectionChores chores{};
+
+  /// All threads of the grid call this before anything is counted.
+  __device__ void start() const {
+    if (chores.starts_stats && grid_thread() == 0) *stats = {chores.message_bytes, 0, 0};
+  }
 
   __device__ void set(std::uint64_t j, std::uint64_t index, float value) const {
     std::byte* const to = entries.indices + j * entries.index_size;
@@ -31,12 +45,16 @@ struct Selection {
   }
 
   /// Fills the unused entries with kNoIndex, and stores the number of used ones. All threads of the
-  /// grid must call this.
+  /// grid must call this, after everything was counted.
   __device__ void finish(const Search& search) const {
     for (std::uint64_t j = search.selected + grid_thread(); j < k; j += grid_threads()) {
       set(j, static_cast<std::uint64_t>(kNoIndex), 0);
     }
-    if (selected != nullptr && grid_thread() == 0) *selected = search.selected;
+    if (grid_thread() != 0) return;
+    if (selected != nullptr) *selected = search.selected;
+    if (chores.overflow_flag != nullptr) {
+      *chores.overflow_flag = (stats->nans | stats->infinities) != 0 ? kOverflowed : 0;
+    }
   }
 };
 
@@ -74,63 +92,54 @@ __device__ void write_row(const Input& input, const Selection& selection, const 
   if (reaches && (!is_tie || tie < ties)) {
     const std::uint64_t i = index();
     selection.set(before.above + lanes_before(above) + (tie < ties ? tie : ties), i, x);
-    input.sent(i);
+    input.clear(i);
   }
   before.above += static_cast<unsigned>(__popc(above));
   before.equal += static_cast<unsigned>(__popc(equal));
 }
 
-/// Clears non-finite values from the state of `count` elements. A warp calls this last, if it saw
-/// any.
-template <typename Input>
-__device__ void clear_nonfinite(const Input& input, std::uint64_t first, std::uint32_t count) {
-  __syncwarp(kFullWarp);  // Another lane may have sent the element.
-  for (std::uint32_t j = lane_of_warp(); j < count; j += kWarp) input.clear_nonfinite(first + j);
+/// A residual keeps no infinity and no NaN, even if it is not sent.
+template <typename Input, typename Index>
+__device__ void clear_if_nonfinite(const Input& input, float x, const Index& index) {
+  if (Input::kHasResidual && (is_nan(x) || is_infinite(x))) input.clear(index());
 }
 
-constexpr unsigned kTilesOfWarp = 2;
-constexpr std::uint32_t kHeldByWarp = kTilesOfWarp * kRowTile;
 /// The maximum number of elements that one block selects from.
-constexpr std::uint32_t kHeldByBlock = kHeldByWarp * (kMaxBlockThreads / kWarp);
+constexpr std::uint32_t kHeldByBlock = kRowTile * (kMaxBlockThreads / kWarp);
 
-/// Launch one block whose size is a power of two, with a warp per kHeldByWarp elements.
+/// Launch one block whose size is a power of two, with a warp per kRowTile elements.
 /// It reads the gradient and the state, and writes the state and 8 bytes per selected element.
 template <typename Input>
 __global__ void MERGEWISE_LAUNCH_BOUNDS top_k_of_block_kernel(Input input, Selection selection) {
-  const std::uint32_t first = threadIdx.x / kWarp * kHeldByWarp;
-  const std::uint32_t held = first < selection.n ? at_most(kHeldByWarp, selection.n - first) : 0;
-  float x[kTilesOfWarp][kRows];
+  follow_previous_kernel();
+  selection.start();
+  const std::uint32_t first = threadIdx.x / kWarp * kRowTile;
+  const RowTile tile{first, first < selection.n ? at_most(kRowTile, selection.n - first) : 0};
+  float x[kRows];
   Counts counts;
-  const auto for_each_held_tile = [&](const auto& f) {
-    MERGEWISE_UNROLL_ALL
-    for (unsigned t = 0; t < kTilesOfWarp; ++t) {
-      if (t * kRowTile < held) f(t);
-    }
-  };
   const auto for_each_held = [&](const auto& f) {
-    for_each_held_tile([&](unsigned t) {
-      MERGEWISE_UNROLL_ALL
-      for (unsigned row = 0; row < kRows; ++row) f(x[t][row], t * kRowTile + row * kWarp);
-    });
+    if (tile.count == 0) return;
+    MERGEWISE_UNROLL_ALL
+    for (unsigned row = 0; row < kRows; ++row) f(x[row], row);
   };
-  for_each_held_tile([&](unsigned t) {
-    take_tile(input, {first + t * kRowTile, at_most(kRowTile, held - t * kRowTile)}, x[t], counts);
-  });
+  if (tile.count > 0) take_tile(input, tile, x, counts, [] {});
+  __syncthreads();  // after start()
   const bool has_nonfinite = add_counts(counts, selection.stats);
-  const Search search = search_in_block(selection.k, [&](const DigitHistogram& histogram) {
-    for_each_held([&](float value, std::uint32_t) { histogram.count(value); });
-  });
+  const Search search =
+      search_in_block(Search::start(selection.k), [&](const DigitHistogram& histogram) {
+        for_each_held([&](float value, unsigned) { histogram.count(value); });
+      });
   ThresholdCounts<std::uint32_t> own{0, 0};
-  for_each_held([&](float value, std::uint32_t) { own.count(value, search.threshold()); });
+  for_each_held([&](float value, unsigned) { own.count(value, search.threshold()); });
   static_assert(kHeldByBlock < 1U << 16, "both counts are scanned as the halves of one word");
   const std::uint32_t both =
       __shfl_sync(kFullWarp, block_scan(own.above << 16 | own.equal).before, 0);
   ThresholdCounts<std::uint32_t> before{both >> 16, both & 0xFFFFU};
-  for_each_held([&](float value, std::uint32_t offset) {
-    write_row(input, selection, search, before, value,
-              [&] { return first + offset + lane_of_warp(); });
+  for_each_held([&](float value, unsigned row) {
+    const auto index = [&] { return first + row * kWarp + lane_of_warp(); };
+    write_row(input, selection, search, before, value, index);
+    if (has_nonfinite && tile.has(row)) clear_if_nonfinite(input, value, index);
   });
-  if (has_nonfinite) clear_nonfinite(input, first, held);
   selection.finish(search);
 }
 

@@ -4,12 +4,14 @@
 // selected. Every input has these members:
 //
 // clang-format off
-//   take(tile, x, counts)   reads a tile once: lane l gets element 32 r + l in x[r]
-//   operator()(i)           reads an element again, after take()
-//   kSampled                whether few of its values are selected, so that a sampled bound pays
-//   ahead(i)                reads an element before take(); needed only with kSampled
-//   sent(i)                 is called for each selected element
-//   clear_nonfinite(i)      is called last for the elements near a non-finite one
+//   take(tile, x, counts, ready)  reads a tile once: lane l gets element 32 r + l in x[r]. Until it
+//                                 has called ready(), it only reads the gradient and the state.
+//   operator()(i)                 reads an element again, after take()
+//   kSampled                      whether few of its values are selected, so that a sampled bound pays
+//   ahead(i)                      reads an element before take(); needed only with kSampled
+//   kHasResidual                  whether clear() does anything
+//   clear(i)                      is called last for each element that is selected or not finite
+//   kBlocksAtOnce                 how many blocks that take() tiles fit into a multiprocessor
 // clang-format on
 #pragma once
 
@@ -26,13 +28,11 @@ namespace mergewise::cuda {
 constexpr unsigned kRows = 16;
 constexpr std::uint32_t kRowTile = kRows * kWarp;
 
-__device__ inline float quiet_nan() { return float_of(0x7FC00000); }
-
 /// A tile in rows of 32 elements. Rows need no alignment, and a ballot keeps their elements in
 /// order.
 struct RowTile {
   std::uint64_t first;
-  std::uint32_t count;  ///< 1 to kRowTile
+  std::uint32_t count;  ///< up to kRowTile
 
   /// This lane's element in the first row.
   __device__ std::uint64_t own() const { return first + lane_of_warp(); }
@@ -60,12 +60,12 @@ struct RowTile {
 };
 
 /// Reads a tile of the input, and pads it with NaN after the last element.
-template <typename Input>
+template <typename Input, typename Ready>
 __device__ void take_tile(const Input& input, const RowTile& tile, float (&x)[kRows],
-                          Counts& counts) {
+                          Counts& counts, const Ready& ready) {
   MERGEWISE_UNROLL_ALL
   for (unsigned row = 0; row < kRows; ++row) x[row] = 0;
-  input.take(tile, x, counts);
+  input.take(tile, x, counts, ready);
   if (tile.count == kRowTile) return;
   MERGEWISE_UNROLL_ALL
   for (unsigned row = 0; row < kRows; ++row) x[row] = tile.has(row) ? x[row] : quiet_nan();
@@ -74,36 +74,44 @@ __device__ void take_tile(const Input& input, const RowTile& tile, float (&x)[kR
 /// A plain array, which is not modified.
 struct PlainInput {
   static constexpr bool kSampled = true;
+  static constexpr bool kHasResidual = false;
+  static constexpr unsigned kBlocksAtOnce = 4;
   const float* values;
 
-  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+  template <typename Ready>
+  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts,
+                       const Ready& ready) const {
     tile.read(values, x);
+    ready();
     counts.add(x);
   }
   __device__ float operator()(std::uint64_t i) const { return values[i]; }
   __device__ float ahead(std::uint64_t i) const { return values[i]; }
-  __device__ void sent(std::uint64_t /*i*/) const {}
-  __device__ void clear_nonfinite(std::uint64_t /*i*/) const {}
+  __device__ void clear(std::uint64_t /*i*/) const {}
 };
 
 /// A gradient plus its residual. The residual keeps the finite sums that are not sent.
 struct ResidualInput {
   static constexpr bool kSampled = true;
+  static constexpr bool kHasResidual = true;
+  static constexpr unsigned kBlocksAtOnce = 4;
   const float* gradient;
   float* state;
 
-  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+  template <typename Ready>
+  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts,
+                       const Ready& ready) const {
     float added[kRows] = {};
     tile.read(state, x);
     tile.read(gradient, added);
+    ready();
     float* const to = state + tile.own();
     tile.for_each_row([&](unsigned row) { to[row * kWarp] = x[row] += added[row]; });
     counts.add(x);
   }
   __device__ float operator()(std::uint64_t i) const { return state[i]; }
   __device__ float ahead(std::uint64_t i) const { return state[i] + gradient[i]; }
-  __device__ void sent(std::uint64_t i) const { state[i] = 0; }
-  __device__ void clear_nonfinite(std::uint64_t i) const { state[i] = finite_or_zero(state[i]); }
+  __device__ void clear(std::uint64_t i) const { state[i] = 0; }
 };
 
 /// DGC's velocities, which take() updates. Only the hits can be selected: the non-zero velocities
@@ -111,13 +119,18 @@ struct ResidualInput {
 template <typename MakeStep, typename Threshold>
 struct HitInput {
   static constexpr bool kSampled = false;
+  static constexpr bool kHasResidual = false;
+  static constexpr unsigned kBlocksAtOnce = 2;
   BucketView bucket;
   const float* gradient;
   float* pairs;
   MakeStep make_step;
   Threshold threshold_of;
 
-  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts) const {
+  template <typename Ready>
+  __device__ void take(const RowTile& tile, float (&x)[kRows], Counts& counts,
+                       const Ready& ready) const {
+    ready();
     if (is_aligned_for<Pair<8>>(pairs)) {
       update<Pair<8>>(tile, x, counts);
     } else {
@@ -141,8 +154,7 @@ struct HitInput {
   __device__ float operator()(std::uint64_t i) const {
     return hit(pairs[2 * i + 1], threshold_of(tensor_of(bucket, i)));
   }
-  __device__ void sent(std::uint64_t /*i*/) const {}
-  __device__ void clear_nonfinite(std::uint64_t /*i*/) const {}
+  __device__ void clear(std::uint64_t /*i*/) const {}
 
  private:
   template <unsigned kAlignment>

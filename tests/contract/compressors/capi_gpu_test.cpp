@@ -22,6 +22,21 @@ TEST_P(GpuCapi, GivesTheHostsBitsAndSpreadsAnOverflow) {
 
 INSTANTIATE_TEST_SUITE_P(All, GpuCapi, testing::ValuesIn(capi_cases()), name_of_case);
 
+// Another kernel than in a small bucket writes the flag.
+TEST(GpuCapiOfLargeBuckets, FlagsOnlyTheOverflows) {
+  const GpuList list = list_gpus();
+  if (list.gpus.empty()) GTEST_SKIP() << list.reason;
+  GpuCaller caller;
+  const Group bucket{{20000}, {false}};
+  CapiRanks ranks(caller, {"topk", {}}, bucket, false);
+  const auto is_nan = [](float x) { return std::isnan(x); };
+  std::vector<Floats> gradients(CapiRanks::kCount, gradient_of(bucket.sizes, 1));
+  gradients[2][19999] = std::nanf("");
+  EXPECT_TRUE(std::ranges::all_of(ranks.mean(gradients, 0), is_nan));
+  gradients[2][19999] = 0;
+  EXPECT_TRUE(std::ranges::none_of(ranks.mean(gradients, 1), is_nan));
+}
+
 TEST(GpuCarryOver, UndoesRescalesAndSaves) {
   const GpuList list = list_gpus();
   if (list.gpus.empty()) GTEST_SKIP() << list.reason;

@@ -220,14 +220,14 @@ TEST_F(GpuKernels, SelectFromLargeGroupsWhateverTheirSampleSays) {
   const BucketLayout layout(0, sizes, {false, true, false});
   for (const auto& [name, gradient] : hard_selections(gradient_of(sizes, 1))) {
     SCOPED_TRACE(name);
-    expect_host_s_step(*make("topk", {{"density", 0.002}}), layout, gradient, 9);
+    expect_host_s_step(*make("topk", {{"density", 0.001}}), layout, gradient, 9);
     expect_host_s_step(*make("topk", {{"density", 0.01}, {"memory", "none"}}), layout, gradient, 1);
     expect_host_s_step(*make("dgc", {{"density", 0.01}}), layout, gradient, 3);
   }
 }
 
 TEST_F(GpuKernels, SelectFromTheMostThatOneBlockHoldsAndFromOneMore) {
-  for (const std::size_t n : {std::size_t{32768}, std::size_t{32769}}) {
+  for (const std::size_t n : {std::size_t{16384}, std::size_t{16385}}) {
     for (const char* id : {"topk", "dgc"}) {
       for (const double density : {0.001, 1.0}) {
         SCOPED_TRACE(testing::Message() << id << " " << density << " of " << n);
@@ -235,6 +235,25 @@ TEST_F(GpuKernels, SelectFromTheMostThatOneBlockHoldsAndFromOneMore) {
                            gradient_of({n}, 2), 1);
       }
     }
+  }
+}
+
+// Sparse ranks are added in rounds and dense ones rank after rank, 64 ranks at a time.
+TEST_F(GpuKernels, AverageTheMessagesOfManyRanks) {
+  const BucketLayout layout(0, {9000});
+  for (const double density : {0.001, 0.05}) {
+    const auto gpu = make("topk", {{"density", density}, {"memory", "none"}});
+    const auto host = make_host_compressor(gpu->spec());
+    const CompressStep step{.ranks = 70};
+    std::vector<Message> messages;
+    for (std::uint32_t rank = 0; rank < step.ranks; ++rank) {
+      Floats gradient = gradient_of({9000}, rank);
+      gradient[77] = gradient[8500 + rank % 3] = 100 + static_cast<float>(rank) / 7;
+      Floats memory;
+      messages.push_back(message_of(*host, layout, step, gradient, memory));
+    }
+    EXPECT_EQ(bits(mean_of(*gpu, layout, step, messages)),
+              bits(mean_of(*host, layout, step, messages)));
   }
 }
 

@@ -13,7 +13,7 @@
 
 namespace mergewise::test {
 
-/// Variants of more than 32 Ki `usual` numbers, whose magnitudes are below 10, by name.
+/// Variants of more than 16 Ki `usual` numbers, whose magnitudes are below 10, by name.
 inline std::map<std::string, std::vector<float>> hard_selections(const std::vector<float>& usual) {
   const std::size_t n = usual.size();
   std::map<std::string, std::vector<float>> all;
@@ -24,20 +24,26 @@ inline std::map<std::string, std::vector<float>> hard_selections(const std::vect
   constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
   constexpr float kInfinity = std::numeric_limits<float>::infinity();
   variant("large ones together",
-          [&](std::size_t i) { return i / 3000 == 6 ? 100 + usual[i] : usual[i]; });
+          [&](std::size_t i) { return i / 3000 == 3 ? 100 + usual[i] : usual[i]; });
   variant("ties", [&](std::size_t i) {
     return i % 997 == 0 ? usual[i] : i % 2 == 0 ? 0.5F : -0.5F;
   });
+  variant("ties above the bound", [&](std::size_t i) { return i % 300 == 0 ? 20.0F : usual[i]; });
+  variant("nearly equal", [&](std::size_t i) { return 1 + usual[i] * 1e-5F; });
   variant("mostly zeros", [&](std::size_t i) { return i % 1500 == 7 ? usual[i] : 0; });
   variant("mostly no numbers", [&](std::size_t i) { return i % 1500 == 7 ? usual[i] : kNan; });
   variant("some not finite", [&](std::size_t i) {
-    return i % 5000 == 1 ? kNan : i / 100 == 250 ? -kInfinity : usual[i];
+    return i % 5000 == 1 ? kNan : i / 100 == 130 ? -kInfinity : usual[i];
   });
   // Only the sampled elements are large, so that too few reach the bound.
   std::vector<float>& misleading = all["misleading sample"] = usual;
-  const std::uint32_t samples = cuda::samples_of(n);
-  for (std::uint32_t j = 0; j < samples; ++j) {
-    misleading[cuda::sampled_place(n, samples, j)] = static_cast<float>(100 + j);
+  for (std::uint32_t j = 0; j < cuda::kSampleGroups; ++j) {
+    misleading[cuda::sampled_place(n, j)] = static_cast<float>(100 + j);
+  }
+  // At higher densities, an estimate is not the largest of its group.
+  std::vector<float>& deep = all["misleading estimates"] = usual;
+  for (std::uint32_t j = 0; j < 4 * cuda::kSampleGroups; ++j) {
+    deep[cuda::sampled_place(n, j)] = static_cast<float>(100 + j);
   }
   return all;
 }

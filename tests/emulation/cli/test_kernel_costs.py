@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares the modeled compressor costs with the work that tests/emulation/ptx counts in the compiled kernels."""
 
-import itertools
 import json
 
 import pytest
 
 ELEMENTS = 1 << 18
-LAUNCH_NS = 3000
 OPTIONS = [
     "fp16,memory=residual",
     "topk,memory=none",
@@ -28,40 +26,12 @@ OPTIONS = [
 ]
 
 
-def line_at(cost, size):
-    """The latency and the slope of a cost model at this many bytes."""
-    if cost["model"] == "linear":
-        return cost["a_ns"], cost["b_ns_per_byte"]
-    (left, low), (right, high) = next(pair for pair in itertools.pairwise(cost["points"]) if size <= pair[1][0])
-    slope = (high - low) / (right - left)
-    return round(low - slope * left), slope
-
-
-def modeled_and_counted(machine, compressors, ranks, elements):
-    """For each compressor and direction: its name, its modeled line, and its counts."""
-    # One byte takes one nanosecond.
-    (machine.directory / "unit.yaml").write_text(
-        json.dumps(
-            {
-                "schema": "mergewise/accelerator/1",
-                "name": "unit",
-                "arithmetic": "fp32",
-                "peak_flops": 1e12,
-                "flops_fraction": 1,
-                "memory_bytes_per_s": 2e9,
-                "bandwidth_fraction": 0.5,
-            }
-        )
-    )
-    config = machine.config(clusters=["ethernet_10g"], ranks=ranks, accelerators=["unit.yaml"], compressors=["topk"])
-    machine.call(machine.program, "simulate", config, "--out", ".", *(f"--compressor={name}" for name in compressors))
-    result = machine.result()
+def counts(machine, compressors, ranks, elements):
+    """For each compressor and direction: what its kernels did, and what the model assumes."""
     counter = machine.program.parents[2] / "bin/ptx_count"
-    counted = machine.call(counter, elements, *(f"{name},ranks={ranks}" for name in compressors))
-    counts = {(line["compressor"], line["direction"]): line for line in map(json.loads, counted.splitlines())}
-    for name, case in zip(compressors, result["cases"], strict=True):
-        for direction, cost in result["profiles"][case["profile"]]["compressors"][name.split(",")[0]].items():
-            yield name, line_at(cost, 4 * elements), counts[f"{name},ranks={ranks}", direction]
+    lines = machine.call(counter, elements, *(f"{name},ranks={ranks}" for name in compressors)).splitlines()
+    assert len(lines) >= 2 * len(compressors)
+    return list(map(json.loads, lines))
 
 
 @pytest.mark.parametrize(
@@ -69,15 +39,15 @@ def modeled_and_counted(machine, compressors, ranks, elements):
 )
 def test_modeled_costs_are_the_counted_launches_and_bytes(machine, ranks, options):
     compressors = [name for name in machine.compressors() if name != "none"] + options
-    for name, (start, slope), count in modeled_and_counted(machine, compressors, ranks, ELEMENTS):
-        assert start == count["launches"] * LAUNCH_NS, count
+    for count in counts(machine, compressors, ranks, ELEMENTS):
+        assert count["modeled_launches"] == count["launches"], count
         # Only the selections depend on the data, dgc's on its random sample too.
-        tolerance = {"dgc": 0.08, "topk": 0.05}.get(name.split(",")[0], 0.03)
-        assert slope * 4 * ELEMENTS == pytest.approx(count["bytes_read"] + count["bytes_written"], rel=tolerance), count
+        tolerance = {"dgc": 0.08, "topk": 0.05}.get(count["compressor"].split(",")[0], 0.03)
+        moved = count["bytes_read"] + count["bytes_written"]
+        assert count["modeled_bytes"] == pytest.approx(moved, rel=tolerance), count
 
 
 def test_small_buckets_are_selected_in_few_launches(machine):
-    compressors = ["topk", "topk,memory=none", "topk,entries=compact", "dgc"]
-    for name, (start, _), count in modeled_and_counted(machine, compressors, 4, 32768):
-        assert start == count["launches"] * LAUNCH_NS, count
-        assert name == "dgc" or count["launches"] <= 3, count
+    for count in counts(machine, ["topk", "topk,memory=none", "topk,entries=compact", "dgc"], 4, 16384):
+        assert count["modeled_launches"] == count["launches"], count
+        assert count["compressor"].startswith("dgc") or count["launches"] <= 2, count

@@ -46,7 +46,7 @@ def test_each_stage_of_a_compressor_is_a_benchmark_under_the_compressors_name(ma
     code, document, errors = output_of(machine, program, f"--benchmark_filter={pattern}", "--benchmark_format=json")
     assert code == 0, errors
     rows = {tuple(row["name"].split("/")[::3]): row for row in document["benchmarks"]}
-    assert set(rows) == {("int8", "reduce")} | {
+    assert set(rows) == {("int8", "reduce"), ("topk", "decompress_8"), ("topk", "decompress_64")} | {
         (name, s) for name in ("int8", "topk") for s in ("compress", "decompress")
     }
     for (_, stage), row in rows.items():

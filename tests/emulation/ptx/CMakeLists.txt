@@ -43,7 +43,7 @@ foreach(part device_cuda kernels_cuda kernels_compute_cuda)
 endforeach()
 
 add_executable(ptx_count count.cpp)
-target_link_libraries(ptx_count PRIVATE mergewise_emulated)
+target_link_libraries(ptx_count PRIVATE mergewise_emulated mergewise::cost)
 mergewise_untimed(ptx_count)
 
 # The binary and its checks on emulated GPUs, laid out as in a bundle.

@@ -71,6 +71,21 @@ void nap(Warp& warp, const Instruction& instruction) {
 // Blocks run one after the other, and every access takes effect at once.
 void fence(Warp& /*warp*/, const Instruction& /*instruction*/) {}
 
+void wait_for_previous(Warp& warp, const Instruction& /*instruction*/) {
+  for_lanes(warp.active,
+            [&](unsigned lane) { warp.memory->wait_for_previous(warp.first_thread + lane); });
+}
+
+// A GPU allows the other order. But a kernel's early reads are compared only with the writes of the
+// one before it, so no third one may be unfinished.
+void release_next(Warp& warp, const Instruction& /*instruction*/) {
+  for_lanes(warp.active, [&](unsigned lane) {
+    if (warp.memory->is_early(warp.first_thread + lane)) {
+      throw Fault("the next kernel may start before the previous one has ended");
+    }
+  });
+}
+
 void trap(Warp& /*warp*/, const Instruction& /*instruction*/) { throw Fault("trap"); }
 
 }  // namespace
@@ -83,6 +98,8 @@ void add_control_instructions(InstructionSet& set) {
       {"exit", {nullptr, 0, Flow::kExit}},
       {"trap", {trap, 0}},
       {"membar.gl", {fence, 0}},
+      {"griddepcontrol.wait", {wait_for_previous, 0}},
+      {"griddepcontrol.launch_dependents", {release_next, 0}},
       {"bar.sync", {nullptr, 1, Flow::kBarrier}},
       {"bar.warp.sync", {warp_barrier, 1, Flow::kWarpSync}},
       {"shfl.sync.up.b32", {shuffle, 5, Flow::kWarpSync, kUp}},

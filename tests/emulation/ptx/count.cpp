@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counts the work that each compressor's kernels do on a gradient, and prints it as JSON lines for
-// count.py.
+// count.py. The lines also have what bench/cost/kernel_costs.cpp assumes.
 // Usage: ptx_count ELEMENTS [COMPRESSOR[,OPTION=VALUE...][,ranks=N][,tensors=N]...]
+#include "bench/cost/kernel_costs.hpp"
 #include "bench/micro/block_rig.hpp"
 #include "bench/micro/compressor_rig.hpp"
 #include "tests/emulation/ptx/runtime.hpp"
@@ -12,18 +13,24 @@
 #include <exception>
 #include <sstream>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace mergewise {
 namespace {
 
-void print_counts(const std::string& id, const char* direction) {
+void print_counts(const std::string& id, std::string_view direction, const CompressorTraffic& all) {
+  const KernelTraffic& modeled = direction == "compress" ? all.compress
+                                 : direction == "reduce" ? all.reduce
+                                                         : all.decompress;
   const ptx::Counts counts = ptx::take_counts();
   fmt::print(R"({{"compressor": "{}", "direction": "{}", "launches": {}, "instructions": {}, )"
-             R"("bytes_read": {}, "bytes_written": {}, "sectors": {}, "uncoalesced_sectors": {}}})"
+             R"("bytes_read": {}, "bytes_written": {}, "sectors": {}, "uncoalesced_sectors": {}, )"
+             R"("modeled_launches": {}, "modeled_bytes": {}}})"
              "\n",
              id, direction, counts.launches, counts.instructions, counts.bytes_read,
-             counts.bytes_written, counts.sectors, counts.uncoalesced_sectors);
+             counts.bytes_written, counts.sectors, counts.uncoalesced_sectors, modeled.launches,
+             modeled.bytes);
 }
 
 void count(const std::string& id, std::size_t elements) {
@@ -44,22 +51,26 @@ void count(const std::string& id, std::size_t elements) {
     }
   }
   const CompressorSpec spec = compressor_spec(name, options, 1);
+  const CompressorTraffic modeled =
+      modeled_traffic(spec, static_cast<int>(ranks), static_cast<Bytes>(elements));
   if (spec.bits != 0) {
     BlockRig rig(spec, elements, ranks, tensors);
     (void)ptx::take_counts();
     for (const BlockRig::Stage& stage : rig.stages()) {
       stage.enqueue();
-      print_counts(id, stage.name);
+      print_counts(id, stage.name, modeled);
     }
     return;
   }
-  CompressorRig rig(spec, elements, ranks, tensors);
+  CompressorRig rig(spec, elements, tensors);
   rig.compress();  // Later iterations find something in the compressor's memory.
   (void)ptx::take_counts();
   rig.compress();
-  print_counts(id, "compress");
-  rig.decompress_gathered();
-  print_counts(id, "decompress");
+  print_counts(id, "compress", modeled);
+  rig.gather(ranks, CompressorRig::Sent::kLatest);
+  rig.decompress();
+  rig.stream().synchronize();
+  print_counts(id, "decompress", modeled);
 }
 
 }  // namespace

@@ -41,13 +41,14 @@ class Grid {
         registers_(register_file(std::size_t{warps_} * kernel.registers)),
         memory_(kernel, launch, threads_, counts) {}
 
-  void run() {
+  Extents run() {
     const std::uint64_t blocks = size_of(launch_.grid);
     for (std::uint64_t turn = 0; turn < blocks; ++turn) {
       block_ = launch_.reverse ? blocks - 1 - turn : turn;
       run_block();
     }
     ++counts_.launches;
+    return memory_.changed();
   }
 
  private:
@@ -70,6 +71,13 @@ class Grid {
       for (unsigned turn = 0; turn < warps_; ++turn) advance(warps[turn], turn);
     }
     for (const Scheduler& warp : warps) counts_.instructions += warp.instructions();
+    // Otherwise the next kernel could start while the previous one still runs.
+    for (unsigned thread = 0; thread < threads_; ++thread) {
+      if (memory_.is_early(thread)) {
+        throw Fault(fmt::format("no wait for the previous kernel, in thread {} of block {}", thread,
+                                block_));
+      }
+    }
   }
 
   // Fills the registers of kSpecialRegisters.
@@ -116,8 +124,8 @@ class Grid {
 
 }  // namespace
 
-void run(const Kernel& kernel, const Launch& launch, Counts& counts) {
-  Grid(kernel, launch, counts).run();
+Extents run(const Kernel& kernel, const Launch& launch, Counts& counts) {
+  return Grid(kernel, launch, counts).run();
 }
 
 }  // namespace mergewise::ptx

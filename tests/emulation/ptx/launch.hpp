@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 namespace mergewise::ptx {
@@ -19,6 +20,13 @@ struct Region {
   std::uint8_t* written = nullptr;
 };
 
+/// The addresses from the first to the last that a kernel wrote, in each region where it did.
+struct Extent {
+  std::uint64_t begin = 0;
+  std::uint64_t end = 0;
+};
+using Extents = std::vector<Extent>;
+
 struct Launch {
   std::array<unsigned, 3> grid{1, 1, 1};
   std::array<unsigned, 3> block{1, 1, 1};
@@ -27,6 +35,8 @@ struct Launch {
   std::vector<Region> regions;
   bool reverse = false;  ///< the order of blocks, of warps and of a warp's lanes
   bool find_races = true;
+  /// What the stream's previous kernel wrote, if this one may start before that one has ended.
+  std::optional<Extents> overlapped;
   /// A warp that takes more instructions than these counts as hung.
   std::uint64_t max_steps = std::uint64_t{1} << 28;
 };
@@ -44,7 +54,8 @@ struct Counts {
   std::uint64_t uncoalesced_sectors = 0;
 };
 
-/// Adds to the counts. Throws Fault, which names block, thread or warp, and instruction.
-void run(const Kernel& kernel, const Launch& launch, Counts& counts);
+/// Adds to the counts, and returns what it wrote. Throws Fault, which names block, thread or warp,
+/// and instruction.
+Extents run(const Kernel& kernel, const Launch& launch, Counts& counts);
 
 }  // namespace mergewise::ptx

@@ -43,12 +43,35 @@ Memory::Memory(const Kernel& kernel, const Launch& launch, unsigned threads, Cou
       parameters_(launch.parameters),
       shared_(kernel.shared_bytes + launch.dynamic_shared_bytes),
       local_(kernel.local_bytes * threads),
-      races_(threads) {}
+      races_(threads),
+      early_(threads) {}
 
 void Memory::begin_block(std::uint64_t number) {
   shared_.written.assign(shared_.written.size(), 0);
   local_.written.assign(local_.written.size(), 0);
   races_.begin_block(number);
+  early_.assign(early_.size(), launch_.overlapped ? 1 : 0);
+}
+
+Extents Memory::changed() const {
+  Extents all;
+  for (const auto& [region, extent] : changed_) all.push_back(extent);
+  return all;
+}
+
+[[gnu::noinline]] void Memory::check_early(std::uint64_t address, std::size_t bytes,
+                                           Access access) const {
+  const auto overlaps = [&](const Extent& one) {
+    return address < one.end && one.begin < address + bytes;
+  };
+  if (access != Access::kRead || std::ranges::any_of(*launch_.overlapped, overlaps)) {
+    throw Fault("race with the previous kernel");
+  }
+}
+
+inline void Memory::note_change(const Region& region, std::uint64_t address, std::size_t bytes) {
+  Extent& extent = changed_.try_emplace(region.begin, Extent{address, address}).first->second;
+  extent = {std::min(extent.begin, address), std::max(extent.end, address + bytes)};
 }
 
 inline Region Memory::region_of(Space space, std::uint64_t address, unsigned thread) {
@@ -73,6 +96,10 @@ inline std::byte* Memory::place_of(Space space, std::uint64_t address, std::size
   const std::uint64_t offset = space == Space::kGlobal ? offset_in(region, address) : address;
   if (offset >= region.bytes || bytes > region.bytes - offset) {
     throw Fault("access outside what was allocated");
+  }
+  if (space == Space::kGlobal) {
+    if (is_early(thread)) check_early(address, bytes, access);
+    if (access != Access::kRead) note_change(region, address, bytes);
   }
   if (launch_.find_races && (space == Space::kGlobal || space == Space::kShared)) {
     races_.touch(space, address, bytes, thread, access);

@@ -9,6 +9,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <vector>
 
 namespace mergewise::ptx {
@@ -27,6 +28,11 @@ class Memory {
   void begin_block(std::uint64_t number);
   [[nodiscard]] Races& races() { return races_; }
 
+  /// A thread is early while the previous kernel may still run.
+  [[nodiscard]] bool is_early(unsigned thread) const { return early_[thread] != 0; }
+  void wait_for_previous(unsigned thread) { early_[thread] = 0; }
+  [[nodiscard]] Extents changed() const;
+
   using Places = std::array<std::byte*, kLanes>;
   /// Where each active lane finds the `bytes` (a power of two) at its `base` plus the instruction's
   /// offset. Throws Fault for what is misaligned, foreign, unwritten or a race.
@@ -43,6 +49,8 @@ class Memory {
   [[nodiscard]] Region region_of(Space space, std::uint64_t address, unsigned thread);
   [[nodiscard]] std::byte* place_of(Space space, std::uint64_t address, std::size_t bytes,
                                     unsigned thread, Access access);
+  void check_early(std::uint64_t address, std::size_t bytes, Access access) const;
+  void note_change(const Region& region, std::uint64_t address, std::size_t bytes);
   void count(Row& addresses, std::size_t lanes, std::size_t bytes, Access access);
 
   const Launch& launch_;
@@ -53,6 +61,8 @@ class Memory {
   Storage local_;
   Region latest_;  // of global memory: the next access is likely there too
   Races races_;
+  std::vector<std::uint8_t> early_;             // for each thread of the block
+  std::map<const std::byte*, Extent> changed_;  // by the region's first byte
 };
 
 }  // namespace mergewise::ptx

@@ -13,6 +13,7 @@
 #include <deque>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <utility>
 
 namespace mergewise::ptx {
@@ -42,10 +43,11 @@ Registry& registry() {
   return all;
 }
 
-std::string chosen_ptx(const Binary& binary) {
+// Returns the target and its text.
+std::pair<int, std::string> chosen_ptx(const Binary& binary) {
   const std::string wanted = setting("PTX_TARGET");
   for (const auto& [target, text] : ptx_of(binary.wrapper)) {
-    if (wanted.empty() || wanted == std::to_string(target)) return text;
+    if (wanted.empty() || wanted == std::to_string(target)) return {target, text};
   }
   throw Fault(
       fmt::format("the program lacks this PTX: add {}-virtual to MERGEWISE_CUDA_ARCHITECTURES",
@@ -54,7 +56,7 @@ std::string chosen_ptx(const Binary& binary) {
 
 const Kernel& kernel_of(Function& function) {
   const std::lock_guard lock(registry().decoding);
-  if (!function.binary->code) function.binary->code.emplace(chosen_ptx(*function.binary));
+  if (!function.binary->code) function.binary->code.emplace(chosen_ptx(*function.binary).second);
   if (!function.kernel) function.kernel = function.binary->code->decode(function.name);
   return *function.kernel;
 }
@@ -75,9 +77,17 @@ struct Configuration {
   dim3 block;
   std::size_t shared_bytes;
   cudaStream_t stream;
+  bool overlaps = false;  // the stream's previous kernel
 };
 thread_local std::vector<Configuration> configurations;
 thread_local Counts thread_counts;
+
+// Replaces what the stream's latest kernel wrote, and returns what was there.
+Extents exchange_written(cudaStream_t stream, Extents written) {
+  static auto& latest = *new std::map<cudaStream_t, Extents>;  // Streams may outlive main().
+  const std::lock_guard lock(fake_cuda::state().mutex);
+  return std::exchange(latest[stream], std::move(written));
+}
 
 void enqueue_launch(const Kernel& kernel, const Configuration& shape, void** arguments) {
   Launch launch;
@@ -92,10 +102,12 @@ void enqueue_launch(const Kernel& kernel, const Configuration& shape, void** arg
   for (const Kernel::Parameter& parameter : kernel.parameters) {
     std::memcpy(launch.parameters.data() + parameter.offset, *arguments++, parameter.bytes);
   }
-  const auto work = [&kernel, launch, gpu = fake_cuda::current_gpu()]() mutable -> std::string {
+  const auto work = [&kernel, launch, shape,
+                     gpu = fake_cuda::current_gpu()]() mutable -> std::string {
     launch.regions = memory_of(gpu);  // A graph runs later, when some of it may have been freed.
+    if (shape.overlaps) launch.overlapped = exchange_written(shape.stream, {});
     try {
-      run(kernel, launch, thread_counts);
+      exchange_written(shape.stream, run(kernel, launch, thread_counts));
       return "";
     } catch (const Fault& fault) {
       return fault.what();
@@ -103,6 +115,22 @@ void enqueue_launch(const Kernel& kernel, const Configuration& shape, void** arg
   };
   fake_cuda::enqueue_kernel(kernel.name, shape.grid, shape.block,
                             kernel.shared_bytes + shape.shared_bytes, shape.stream, work);
+}
+
+cudaError_t launch_function(Function& function, const Configuration& shape, void** arguments) {
+  if (fake_cuda::state().has_virtual_clock) {
+    fake_cuda::enqueue_kernel(function.name, shape.grid, shape.block, shape.shared_bytes,
+                              shape.stream, {},
+                              timed_job(function.name, shape.grid, shape.block, arguments));
+    return cudaPeekAtLastError();
+  }
+  try {
+    enqueue_launch(kernel_of(function), shape, arguments);
+    return cudaPeekAtLastError();
+  } catch (const Fault& fault) {
+    fake_cuda::launch_fault() = fault.what();
+    return fake_cuda::result(cudaErrorLaunchFailure);
+  }
 }
 
 }  // namespace
@@ -151,26 +179,36 @@ cudaError_t __cudaGetKernel(void** function, const void* stub) {
 }
 cudaError_t __cudaLaunchKernel(void* function, dim3 grid, dim3 block, void** arguments,
                                std::size_t shared_bytes, cudaStream_t stream) {
-  if (fake_cuda::state().has_virtual_clock) {
-    const std::string& name = static_cast<Function*>(function)->name;
-    fake_cuda::enqueue_kernel(name, grid, block, shared_bytes, stream, {},
-                              timed_job(name, grid, block, arguments));
-    return cudaPeekAtLastError();
-  }
-  try {
-    enqueue_launch(kernel_of(*static_cast<Function*>(function)),
-                   {grid, block, shared_bytes, stream}, arguments);
-    return cudaPeekAtLastError();
-  } catch (const Fault& fault) {
-    fake_cuda::launch_fault() = fault.what();
-    return fake_cuda::result(cudaErrorLaunchFailure);
-  }
+  return launch_function(*static_cast<Function*>(function), {grid, block, shared_bytes, stream},
+                         arguments);
 }
 
 // What nvcc 12 compiles launches a kernel by its stub.
 cudaError_t cudaLaunchKernel(const void* func, dim3 grid, dim3 block, void** args,
                              std::size_t shared, cudaStream_t stream) {
   return __cudaLaunchKernel(&registry().functions.at(func), grid, block, args, shared, stream);
+}
+
+cudaError_t cudaLaunchKernelExC(const cudaLaunchConfig_t* config, const void* func, void** args) {
+  Configuration shape{config->gridDim, config->blockDim, config->dynamicSmemBytes, config->stream};
+  for (const cudaLaunchAttribute& attribute : std::span(config->attrs, config->numAttrs)) {
+    if (attribute.id != cudaLaunchAttributeProgrammaticStreamSerialization) {
+      return fake_cuda::result(cudaErrorNotSupported);
+    }
+    shape.overlaps = attribute.val.programmaticStreamSerializationAllowed != 0;
+  }
+  return launch_function(registry().functions.at(func), shape, args);
+}
+
+// Only the target of the PTX is known.
+cudaError_t cudaFuncGetAttributes(cudaFuncAttributes* attr, const void* func) {
+  try {
+    *attr = {};
+    attr->ptxVersion = chosen_ptx(*registry().functions.at(func).binary).first;
+    return cudaSuccess;
+  } catch (const Fault&) {
+    return fake_cuda::result(cudaErrorNoKernelImageForDevice);
+  }
 }
 
 }  // extern "C"

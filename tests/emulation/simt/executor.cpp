@@ -73,6 +73,7 @@ void Executor::run_block(std::size_t shared_bytes) {
   for (std::size_t index = 0; index < size_; ++index) {
     threads_[index].state = State::kReady;
     threads_[index].started = false;
+    threads_[index].has_waited_for_previous = false;
   }
   unfinished_ = size_;
   at_barrier_ = 0;
@@ -249,6 +250,18 @@ WarpResult Executor::warp(const WarpCall& call) {
   }
   acquire(&self.result);
   return self.result;
+}
+
+void Executor::wait_for_previous() {
+  const Unobserved unobserved;
+  threads_[current_].has_waited_for_previous = true;
+}
+
+void Executor::require_wait_for_previous() {
+  const Unobserved unobserved;
+  if (!threads_[current_].has_waited_for_previous) {
+    fail("has not waited for the previous kernel, which its launch overlaps");
+  }
 }
 
 void Executor::interrupt() {

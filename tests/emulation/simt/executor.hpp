@@ -83,6 +83,10 @@ class Executor {
   // For the running thread of a kernel:
   void barrier(Where where);
   WarpResult warp(const WarpCall& call);
+  /// The first notes that the thread has waited for the previous kernel. The second fails the
+  /// launch unless it has.
+  void wait_for_previous();
+  void require_wait_for_previous();
   /// Before an atomic operation.
   void interrupt();
   /// Aligned to 256 bytes; each block finds it filled with ones, not with what the block before
@@ -97,6 +101,7 @@ class Executor {
     Fiber fiber;
     State state = State::kEnded;
     bool started = false;
+    bool has_waited_for_previous = false;
     Where where{};  // of the barrier it waits at
     WarpCall call;  // the warp operation it waits at
     WarpResult result;

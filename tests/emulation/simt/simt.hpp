@@ -144,6 +144,13 @@ inline unsigned __umulhi(unsigned a, unsigned b) {
   return static_cast<unsigned>(std::uint64_t{a} * b >> 32);
 }
 
+inline void cudaGridDependencySynchronize() {
+  mergewise::simt::Executor::instance().wait_for_previous();
+}
+inline void cudaTriggerProgrammaticLaunchCompletion() {}  // Kernels run one after the other.
+
+inline int __clz(int bits) { return std::countl_zero(static_cast<unsigned>(bits)); }
+
 inline int __popc(unsigned bits) { return std::popcount(bits); }
 
 // For the types that CUDA has them for: int, unsigned, unsigned long long; atomicAdd also for

@@ -29,6 +29,26 @@ TEST(PtxChecks, FindMisalignedAccesses) {
   expect_fault("misaligned address", 1, 1, "st.shared.u64 [s+4], 0");
 }
 
+TEST(PtxChecks, FindRacesWithAnOverlappedKernel) {
+  // The previous kernel writes the bytes 16 to 23.
+  const auto fault_of = [](const std::string& code) {
+    Snippet snippet(2);
+    snippet.launch.overlapped = Extents{};
+    EXPECT_EQ(snippet.run("griddepcontrol.wait; mad.wide.u32 a, t, 4, g; st.u32 [a+16], 1"), "");
+    snippet.launch.overlapped = snippet.changed;
+    return snippet.run(code);
+  };
+  using testing::StartsWith;
+  const std::string wait = "griddepcontrol.wait";
+  const std::string release = "griddepcontrol.launch_dependents";
+  EXPECT_EQ(fault_of("ld.u32 d, [g+12]; ld.u32 d, [g+24]; " + wait + "; ld.u32 d, [g+16]"), "");
+  EXPECT_EQ(fault_of(wait + "; " + release), "");
+  EXPECT_THAT(fault_of("ld.u32 d, [g+20]; " + wait), StartsWith("race with the previous kernel"));
+  EXPECT_THAT(fault_of("atom.add.u32 d, [g], 1; " + wait), StartsWith("race with the previous"));
+  EXPECT_THAT(fault_of("setp.eq.u32 p, t, 0; @p " + wait), StartsWith("no wait for the previous"));
+  EXPECT_THAT(fault_of(release + "; " + wait), StartsWith("the next kernel may start"));
+}
+
 TEST(PtxChecks, FindForeignAccesses) {
   expect_fault("", 2, 1, "st.local.u8 [l+15], 0");
   expect_fault("", 1, 1, "st.u8 [g+1023], 0; st.shared.u8 [s+255], 0");

@@ -109,6 +109,8 @@ const std::vector<std::string> kExamples{
     "trap: # => fault trap",
     "activemask: setp.gt.u32 p, t, 7; @p bra L; #.b32 d; L: => b32 255 |"
     "setp.gt.u32 p, t, 7; @p bra L; mov.u32 d, 0; L: #.b32 d => b32 -1",
+    "griddepcontrol.wait: st.u32 [a], 7; #; ld.u32 d, [a] => b32 7",
+    "griddepcontrol.launch_dependents: st.u32 [a], 7; #; ld.u32 d, [a] => b32 7",
     "membar.gl: st.u32 [a], 7; #; ld.u32 d, [a] => b32 7",
     "bar.sync: st.shared.u32 [b], t; # 0; ld.shared.u32 d, [s+56] => b32 7",
     "bar.warp.sync: st.shared.u32 [b], t; # -1; ld.shared.u32 d, [s+56] => b32 7",

@@ -19,6 +19,7 @@ struct Snippet {
   std::array<std::uint8_t, 1024> written{};
   Launch launch;
   Counts counts;
+  Extents changed;  ///< by the latest run
 
   /// The first half of the global memory counts as written.
   explicit Snippet(unsigned threads, unsigned blocks = 1) {
@@ -42,7 +43,7 @@ struct Snippet {
           .reg .pred p, q;
           mov.u32 t, %tid.x; mov.u32 c, %ctaid.x; ld.param.u64 g, [address];
           )" + code + ";\n}");
-      ptx::run(all.decode("snippet"), launch, counts);
+      changed = ptx::run(all.decode("snippet"), launch, counts);
       return "";
     } catch (const Fault& fault) {
       return fault.what();

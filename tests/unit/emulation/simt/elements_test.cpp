@@ -37,12 +37,15 @@ TEST_P(CudaElements, AreVisitedOnceEach) {
   }
 }
 
-TEST_P(CudaElements, AreVisitedIfSomethingWasCounted) {
+TEST_P(CudaElements, AreVisitedIfAMessageOverflowed) {
   std::vector<int> visits(100, 0);
   int* const counts = visits.data();
-  const CompressStats facts[] = {{7, 0, 0}, {7, 1, 0}, {7, 0, 1}};
-  for (const CompressStats& one : facts) {
-    on_.for_each_if(&one, visits.size(), [=](std::uint64_t i) { ++counts[i]; });
+  // Only every other word is a flag, and only 40 of them count.
+  for (const std::size_t set : {0, 1, 78, 80}) {
+    std::vector<std::uint64_t> words(81);
+    words[set] = kOverflowed;
+    on_.for_each_if_overflowed({.first = words.data(), .stride = 2, .count = 40}, visits.size(),
+                               [=](std::uint64_t i) { ++counts[i]; });
   }
   EXPECT_THAT(visits, Each(2));
 }

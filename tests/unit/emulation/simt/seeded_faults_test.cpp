@@ -39,6 +39,19 @@ __global__ void missing_barrier_kernel(int* values) {
   values[threadIdx.x] = buffer[63 - threadIdx.x];  // fault: no barrier before it
 }
 
+__global__ void partly_waiting_kernel(unsigned waiting) {
+  if (threadIdx.x < waiting) follow_previous_kernel();
+}
+
+TEST_P(SeededFault, AnOverlappingKernelThatDoesNotWait) {
+  const auto overlapping = [](unsigned waiting) {
+    launch_overlapping(Kernel{"faulty", &partly_waiting_kernel}, kShape, nullptr, waiting);
+  };
+  overlapping(64);
+  EXPECT_THAT([&] { overlapping(63); },
+              ThrowsMessage<BackendError>(HasSubstr("has not waited for the previous kernel")));
+}
+
 __global__ void unsynchronised_update_kernel(int* total) {
   __shared__ int sum;
   if (threadIdx.x == 0) {

@@ -85,6 +85,11 @@ void expect_top_k(const std::vector<float>& values, DeviceMemory& scratch) {
   }
 }
 
+void fill_with_large_values(DeviceMemory& scratch, std::uint64_t n) {
+  const std::uint64_t bytes = CudaPrimitives::top_k_scratch(n);
+  std::fill_n(scratch.at_least(bytes), bytes, std::byte{0x7E});
+}
+
 class CudaTopK : public InEveryOrder {
  protected:
   DeviceMemory scratch_;  // NOLINT(cppcoreguidelines-non-private-member-variables-in-classes)
@@ -126,8 +131,49 @@ TEST_P(CudaTopK, OfLargeGroupsDoesNotDependOnItsSample) {
   for (const auto& [name, values] : test::hard_selections(numbers(cuda::kHeldByBlock + 77))) {
     // Sanitizers run only the random order, and have no time for all variants.
     if (GetParam() != simt::ThreadOrder::kForward && name != "some not finite") continue;
-    EXPECT_EQ(cuda_top_k<std::int64_t>(values, 90, scratch_), plain_top_k(values, 90)) << name;
+    // The last two are refined by more kernels, and the very last has no sampled bound.
+    for (const std::uint64_t k : {16, 160, 3000, 16300}) {
+      if (GetParam() != simt::ThreadOrder::kForward && k != 160) continue;
+      fill_with_large_values(scratch_, values.size());
+      EXPECT_EQ(cuda_top_k<std::int64_t>(values, k, scratch_), plain_top_k(values, k))
+          << name << ", k = " << k;
+    }
   }
+}
+
+// For the second k, refine_search_kernel searches all elements again.
+TEST(CudaTopKSample, IsFoundToBeMisleading) {
+  std::vector<float> values = numbers(cuda::kHeldByBlock + 77);
+  for (std::uint32_t j = 0; j < 1000; ++j) {
+    values[cuda::sampled_place(values.size(), j)] = static_cast<float>(100 + j);
+  }
+  for (const auto& [k, is_misleading] : {std::pair{16U, false}, {1100U, true}}) {
+    DeviceMemory scratch;
+    EXPECT_EQ(cuda_top_k<std::int32_t>(values, k, scratch), plain_top_k(values, k));
+    const auto* const state = reinterpret_cast<const cuda::SpanState*>(scratch.at_least(0));
+    EXPECT_EQ(state->after[0].ignores_lists != 0, is_misleading) << k;
+  }
+}
+
+// Returns the probability that at least `least` of `trials` succeed.
+double binomial_tail(std::uint32_t trials, double p, std::uint32_t least) {
+  double sum = 0;
+  for (std::uint32_t j = least; j <= trials; ++j) {
+    sum += std::exp(std::lgamma(trials + 1) - std::lgamma(j + 1) - std::lgamma(trials - j + 1) +
+                    j * std::log(p) + (trials - j) * std::log1p(-p));
+  }
+  return sum;
+}
+
+TEST(CudaTopKSample, SeldomGivesTooHighABound) {
+  EXPECT_LT(binomial_tail(cuda::kSampleGroups, cuda::kHighEstimates, cuda::kRankOfBound), 1e-8);
+  for (const double density : {1e-6, 0.001, 0.01, 0.25, 0.9}) {
+    const std::uint32_t rank =
+        cuda::rank_of_estimate(1'000'000, static_cast<std::uint64_t>(density * 1e6));
+    EXPECT_LE(binomial_tail(cuda::kSamplesOfGroup, density, rank), cuda::kHighEstimates);
+    EXPECT_GT(binomial_tail(cuda::kSamplesOfGroup, density, rank - 1), cuda::kHighEstimates);
+  }
+  EXPECT_GT(cuda::rank_of_estimate(1000, 999), cuda::kSamplesOfGroup);
 }
 
 TEST(CudaTopKScratch, IsWhatIsAnnounced) {
@@ -147,24 +193,30 @@ TEST(CudaTopKOfHugeGroups, HasSpansForAllElements) {
     EXPECT_LT(std::uint64_t{spans.count - 1} * spans.length, n);
     EXPECT_LT(cuda::Spans::bytes(n), 4 * n + n / 10);
     EXPECT_GE(cuda::Spans::bytes(n), cuda::Spans::bytes(n - 1));
-    EXPECT_LT(cuda::sampled_place(n, cuda::kMaxBoundSamples, cuda::kMaxBoundSamples - 1), n);
+    EXPECT_LT(cuda::sampled_place(n, cuda::kBoundSamples - 1), n);
   }
 }
 
-__global__ void before_block_kernel(cuda::Spans spans, std::uint64_t* before) {
-  const cuda::ThresholdCounts<std::uint64_t> sum = cuda::before_block(spans);
-  if (threadIdx.x == kWarp) before[blockIdx.x] = sum.above - sum.equal;
-}
-
-TEST_P(CudaTopK, BlocksAddUpTheCountsOfManyBeforeThem) {
-  constexpr unsigned kBlocks = 70;
-  std::vector<cuda::ThresholdCounts<std::uint64_t>> counts(kBlocks, {std::uint64_t{1} << 32, 1});
-  cuda::Spans spans(1);
-  spans.of_blocks = counts.data();
-  std::vector<std::uint64_t> before(kBlocks);
-  launch(Kernel{"before_block", &before_block_kernel}, {kBlocks, 2 * kWarp}, nullptr, spans,
-         before.data());
-  for (std::uint64_t b = 0; b < kBlocks; ++b) EXPECT_EQ(before[b], b * 0xFFFFFFFFU);
+// Only buckets of over 2^24 elements have spans of several steps, so this test sets their length.
+TEST_P(CudaTopK, ListsLongSpans) {
+  std::vector<float> values = numbers(5 * cuda::kSpanStep + 700);
+  for (std::size_t i = 3000; i < 5500; ++i) values[i] *= 1000;
+  constexpr std::uint64_t kSelected = 200;
+  std::vector<std::int64_t> indices(kSelected);
+  std::vector<float> sent(kSelected);
+  const cuda::Selection selection{
+      values.size(),
+      kSelected,
+      {reinterpret_cast<std::byte*>(indices.data()), reinterpret_cast<std::byte*>(sent.data()), 8},
+      nullptr,
+      nullptr};
+  cuda::Spans spans(values.size());
+  spans.length = 3 * cuda::kSpanStep;
+  spans.count = 2;
+  fill_with_large_values(scratch_, 2 * values.size());
+  spans.place_in(scratch_.at_least(0));
+  cuda::select_from_spans(cuda::PlainInput{values.data()}, selection, spans, nullptr);
+  EXPECT_EQ(indices, plain_top_k(values, kSelected).indices);
 }
 
 TEST_P(CudaTopK, ThresholdsAreThoseOfTheSample) {
