@@ -120,7 +120,7 @@ VENDORS = {
     "CUDA": (
         r"(cuda|cublas|cudnn|cupti|nvml)\w*(/|\.h)", r"CUDA::",
         ["bench/device/cuda", "bench/runtime/collective/nccl", "bench/runtime/collective/cuda_link", "kernels/cuda", "kernels/compute/cuda",
-         "kernels/capi/cuda"],
+         "kernels/capi/cuda", "bench/micro"],
     ),
     "NVTX": (r"nvtx3/", r"mergewise_nvtx_headers$", ["bench/runtime/nvtx"]),
     "NCCL": (r"nccl\w*\.h", r"nccl", ["bench/runtime/collective/nccl"]),

@@ -4,7 +4,8 @@
 # options, the GPU's peak rates and the compressors compared with them, replays, and tests under NVIDIA's sanitizer if it
 # is installed. It writes everything to one JSON file and prints a summary. Runs from a bundle's directory, or in a
 # checkout after ci/build.sh; needs nothing else.
-# Where python3, or MERGEWISE_CUDA_TORCH_PYTHON, has a PyTorch for CUDA, the cases of tests/emulation/cuda_torch take up to 9 more.
+# Where python3, or MERGEWISE_CUDA_TORCH_PYTHON, has a PyTorch for CUDA, the cases of tests/emulation/cuda_torch take up to 9 more,
+# and the race of our top-k, its decoder and DGC against PyTorch and CUB (bench/micro/race_gpu.py) up to 3.
 # With 4 GPUs or more, they include int8 and int4 on two emulated hosts of two ranks, under DDP and HSDP.
 # Each compression kernel's goal is 80 % of the bandwidth of a plain copy, but a lower share does not fail the check.
 # Usage: ci/gpu_check.sh [--out FILE.json]     (default: gpu_check.json)
@@ -13,7 +14,7 @@ set -uo pipefail
 export LC_ALL=C # for the decimal points that awk reads and writes
 
 limit=700 # seconds for all steps; ending one takes some more
-torch_limit=520 # more seconds for the steps with PyTorch
+torch_limit=700 # more seconds for the steps with PyTorch
 
 die() { echo "gpu_check: $*" >&2; exit 2; }
 
@@ -25,9 +26,9 @@ esac
 here=$(cd "$(dirname "$0")" && pwd)
 mergewise=$here/bin/mergewise programs=$here/libexec configs=$here/share/mergewise/configs
 # Python imports from the bundle's wheel as it is.
-torch_cases=$here/share/mergewise/cuda_torch/run.py packages=("$here"/mergewise*.whl)
+torch_cases=$here/share/mergewise/cuda_torch/run.py race=$here/share/mergewise/race/race_gpu.py packages=("$here"/mergewise*.whl)
 if ! [ -x "$mergewise" ]; then
-  torch_cases=$here/../tests/emulation/cuda_torch/run.py packages=("$here/../reports")
+  torch_cases=$here/../tests/emulation/cuda_torch/run.py race=$here/../bench/micro/race_gpu.py packages=("$here/../reports")
   programs=$here/../build/release/bin mergewise=$here/../build/release/bin/mergewise configs=$here/../configs
 fi
 cupti=$(dirname "$mergewise")/../lib/mergewise_cupti.so
@@ -46,7 +47,7 @@ if [[ "$cublas" == */nvidia/*/lib ]]; then export LD_LIBRARY_PATH=${LD_LIBRARY_P
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 steps=$scratch/steps.json problems=$scratch/problems
-touch "$steps" "$problems" "$scratch/rates.json" "$scratch/replays"
+touch "$steps" "$problems" "$scratch/rates.json" "$scratch/replays" "$scratch/race"
 cp "$configs/models/tiny.yaml" "$scratch" || die "keep share/ next to this script"
 failed=no separator='' passed=''
 # Emulated GPUs use the smallest sizes, and their times are not shown.
@@ -159,17 +160,18 @@ check_torch() {
   elif ! timeout 60 "$python" -c "$probe" &>/dev/null || ! cases=$("$python" "$torch_cases"); then
     leave_out torch "$python has no PyTorch 2.11 or later that finds a GPU: set MERGEWISE_CUDA_TORCH_PYTHON"
   else
-    for one in $cases; do
-      step "torch $one" 130 env MERGEWISE_PROGRAM="$mergewise" PYTHONPATH="${packages[0]}${PYTHONPATH:+:$PYTHONPATH}" \
-        "$python" "$torch_cases" "$one"
-    done
+    local in_python=(env MERGEWISE_PROGRAM="$mergewise" PYTHONPATH="${packages[0]}${PYTHONPATH:+:$PYTHONPATH}" "$python")
+    result=$scratch/race.json
+    step race 180 "${in_python[@]}" "$race" --out "$result" && cp "$scratch/log" "$scratch/race"
+    result=
+    for one in $cases; do step "torch $one" 130 "${in_python[@]}" "$torch_cases" "$one"; done
   fi
 }
 
 # The ceilings and shares in micro_gpu's JSON. Of a ceiling the last size counts, which is the largest. Of a compressor
 # the lowest share from 2^26 elements on counts. It is rounded down, so that no missed goal reads as 80 %.
-# A share counts the bytes of one pass over the gradient, the message and the state. terngrad, ef_signsgd and onebit read
-# their input twice, and so cannot exceed 60 %. randk reads only what it sends, and can exceed 100 %.
+# A share counts the bytes that the algorithm must move, which are two reads of the input for terngrad, ef_signsgd and
+# onebit. randk reads only what it sends, and can exceed 100 %. The goal is for the message of one rank.
 show_rates() {
   awk -F '"' -v goal=80 '
     function share(name, direction) {return int(100 * value[name, direction " of copy"] + 1e-9)}
@@ -189,6 +191,8 @@ show_rates() {
         met = share(name, "compress") >= goal && share(name, "decompress") >= goal
         reduce = ""
         if ((name, "reduce of copy") in value) reduce = sprintf("; the kernel between the rounds: %d %%", share(name, "reduce"))
+        if ((name, "decompress_64 of copy") in value)
+          reduce = sprintf("; for 8 ranks %d %%, for 64 %d %%", share(name, "decompress_8"), share(name, "decompress_64"))
         printf "%-12s %6d %% %9d %%   %s%s\n", name, share(name, "compress"), share(name, "decompress"),
                (name == "randk" ? "no goal" : met ? "goal met" : "below the goal"), reduce
       }
@@ -222,7 +226,7 @@ sizes=.
 if $emulated; then sizes='/(16|1000)/'; fi
 result=$scratch/rates.json
 built rates "$programs/micro_gpu" &&
-  step rates 60 "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json --benchmark_filter="$sizes"
+  step rates 90 "$programs/micro_gpu" --benchmark_out="$result" --benchmark_out_format=json --benchmark_filter="$sizes"
 result=
 
 replay resnet50 resnet50 64 'wfbp, single, ddp, mg_wfbp, optimal'
@@ -263,6 +267,7 @@ check_torch
     echo "The GPUs are emulated, so no speed is shown."
   else
     show_rates
+    if [ -s "$scratch/race" ]; then echo && cat "$scratch/race"; fi
     if [ -s "$scratch/replays" ]; then
       printf '\nmedian iterations in ms%s\n' "$([ "$count" -gt 1 ] || echo ', as one of 8 GPUs on an emulated link')"
       cat "$scratch/replays"

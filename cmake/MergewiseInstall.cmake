@@ -13,6 +13,8 @@ install(SCRIPT ${CMAKE_CURRENT_LIST_DIR}/MergewiseInstallManual.cmake)
 install(PROGRAMS ci/gpu_check.sh DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(DIRECTORY tests/emulation/cuda_torch DESTINATION share/mergewise COMPONENT bundle EXCLUDE_FROM_ALL
         FILES_MATCHING PATTERN "*.py" REGEX "/(mock_cuda|__pycache__|conftest.py|test_[a-z_]*.py)$" EXCLUDE)
+install(FILES bench/micro/race_gpu.py bench/micro/plain_torch_compressors.py bench/micro/cub_top_k.cu
+        DESTINATION share/mergewise/race COMPONENT bundle EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION . COMPONENT bundle EXCLUDE_FROM_ALL)
 install(FILES ci/packaging/bundle_readme.md DESTINATION . RENAME README.md COMPONENT bundle EXCLUDE_FROM_ALL)
 

@@ -28,7 +28,8 @@ BENCHMARKS = [{"name": "gemm_tf32/8192/iterations:1", "flop/s": 3.5e14},
                     ("topk/1000", 0.01, 0.01), ("topk/67108864", 0.4, 0.9), ("topk/100000000", 0.5, 8.5e-1),
                     ("fp16/67108864", 0.8, 0.9), ("qsgd/67108864", 0.9, 0.799), ("randk/67108864", 9, 0.5)]),
               {"name": "int8/67108864/iterations:1", "compress of copy": 0.9, "reduce of copy": 0.7,
-               "decompress of copy": 0.8}]
+               "decompress of copy": 0.8},
+              {"name": "qsgd/67108864/iterations:1", "decompress_8 of copy": 0.6, "decompress_64 of copy": 0.3}]
 RATES = f"""#!/usr/bin/env bash
 echo '{json.dumps({"benchmarks": BENCHMARKS}, indent=2)}' >"${{1#--benchmark_out=}}"
 """
@@ -62,7 +63,7 @@ def check(bundle, *arguments):
 def test_the_lowest_share_of_large_buckets_is_held_against_the_goal(bundle):
     screen = " ".join(check(bundle).stdout.split())
     for line in ("from 64 M elements on; the goal is 80 %", "topk 40 % 85 % below the goal", "fp16 80 % 90 % goal met",
-                 "qsgd 90 % 79 % below the goal", "randk 900 % 50 % no goal",
+                 "qsgd 90 % 79 % below the goal; for 8 ranks 60 %, for 64 30 %", "randk 900 % 50 % no goal",
                  "int8 90 % 80 % goal met; the kernel between the rounds: 70 %"):
         assert line in screen
 
@@ -148,6 +149,7 @@ def test_the_cublas_that_the_program_found_beside_pytorch_serves_the_rates(bundl
 TORCH = """#!/usr/bin/env bash
 case "$1:${2:-}" in
   -c:*) exit %d ;;
+  *:--out) echo '{"times": []}' >"$3" && echo 'top-k Mergewise 12.5' ;;
   *:) printf '%%s\\n' a.passes a.needs_more a.fails ;;
   *:a.passes) echo "$PYTHONPATH $MERGEWISE_PROGRAM" ;;
   *:a.needs_more) echo 'needs 2 GPUs'; exit 77 ;;
@@ -165,6 +167,13 @@ def torch_steps(bundle, monkeypatch, probe_status):
     done = check(bundle)
     steps = json.loads((bundle / "gpu_check.json").read_text())["steps"]
     return done, [(step["name"], step["verdict"], step["output"]) for step in steps if step["name"].startswith("torch")]
+
+
+def test_the_race_is_on_the_screen_and_in_the_json(bundle, monkeypatch):
+    done, _ = torch_steps(bundle, monkeypatch, probe_status=0)
+    steps = {step["name"]: step for step in json.loads((bundle / "gpu_check.json").read_text())["steps"]}
+    assert "top-k Mergewise 12.5" in done.stdout and steps["race"]["result"] == {"times": []}
+    assert "result" not in steps["torch a.passes"]
 
 
 def test_each_case_of_pytorch_is_a_step(bundle, monkeypatch):

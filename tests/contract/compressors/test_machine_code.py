@@ -21,6 +21,7 @@ from needs import skip_or_fail
 ROOT = Path(__file__).resolve().parents[3]
 NVCC = shutil.which("nvcc") or shutil.which("/usr/local/cuda/bin/nvcc")
 SOURCES = sorted(str(path.relative_to(ROOT)) for top in ("bench", "kernels") for path in (ROOT / top).rglob("*.cu"))
+SOURCES.remove("bench/micro/cub_top_k.cu")  # a peer, which the product does not contain
 # These are the targets of cmake/MergewiseNvcc.cmake, apart from sm_70, which nvdisasm 13 cannot read.
 TARGETS = ["sm_90", *(pytest.param(f"sm_{n}", marks=pytest.mark.nightly) for n in (75, 80, 86, 89, 100, 120))]
 # The last operand is the condition, and PT is the predicate that is always true.
@@ -64,12 +65,32 @@ def constant_votes(kernels):
     return Counter(name for name, code in kernels.items() for _ in CONSTANT_VOTE.finditer(code))
 
 
+def early_accesses(kernels):
+    """Returns the accesses of global memory that stand before the wait of follow_previous_kernel(), by kernel."""
+    found = {}
+    for name, code in kernels.items():
+        before, wait, _ = code.partition("ACQBULK")
+        # Only this kernel reads early on purpose.
+        allowed = {"LDG"} if "list_candidates" in name else set()
+        if wait and (accesses := set(re.findall(r"\b(LDG?|STG?|ATOMG?|REDG?)\b", before)) - allowed):
+            found[name] = accesses
+    return found
+
+
+def test_an_access_before_the_wait_is_found(kernels_of, tmp_path):
+    (tmp_path / "waits.cu").write_text("""
+        extern "C" __global__ void early(int* x) { *x = 1; cudaGridDependencySynchronize(); x[1] = 2; }
+        extern "C" __global__ void late(int* x) { cudaGridDependencySynchronize(); *x = 1; }""")
+    assert early_accesses(kernels_of(tmp_path / "waits.cu", "sm_90")) == {"early": {"STG"}}
+
+
 @pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("target", TARGETS)
-def test_no_kernel_votes_on_a_constant(kernels_of, source, target):
+def test_no_kernel_votes_on_a_constant_or_outruns_the_previous_one(kernels_of, source, target):
     kernels = kernels_of(ROOT / source, target)
     assert kernels and all("EXIT" in code for code in kernels.values())
     assert not constant_votes(kernels)
+    assert not early_accesses(kernels)
 
 
 @pytest.mark.parametrize("target", TARGETS)
