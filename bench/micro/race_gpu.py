@@ -114,9 +114,9 @@ def microseconds(calls: Sequence[Call], device: torch.device) -> float:
     held_cycles = int(2e9 * (2e-4 + 1.6 * host_seconds()))
     flushed, times = torch.ones(40_000_000, device=device), []
     for _ in range(5):
-        first, last = (torch.Event(device, enable_timing=True) for _ in range(2))
+        first, last = (torch.cuda.Event(enable_timing=True) for _ in range(2))
         flushed.sum()
-        torch.cuda._sleep(held_cycles)  # type: ignore[no-untyped-call]
+        torch.cuda._sleep(held_cycles)
         first.record()
         host_seconds()
         last.record()
