@@ -122,7 +122,7 @@ def microseconds(calls: Sequence[Call], device: torch.device) -> float:
         last.record()
         last.synchronize()
         times.append(first.elapsed_time(last) * 1e3 / len(calls))
-    return statistics.median(times)
+    return float(statistics.median(times))
 
 
 def entries(messages: Tensor, k: int) -> tuple[Tensor, Tensor]:
