@@ -20,6 +20,11 @@ namespace mergewise {
 ResultWriter::ResultWriter(std::filesystem::path directory, Result base)
     : directory_(std::move(directory)), result_(std::move(base)) {}
 
+void ResultWriter::decide() {
+  if (!has_verdict_) result_.verdict = decide_verdict(result_.cases);
+  has_verdict_ = true;
+}
+
 void ResultWriter::write() {
   if (abandoned_) return;  // The replay may continue for a moment, and would add its set twice.
   const std::size_t finished = result_.cases.size();
@@ -27,13 +32,13 @@ void ResultWriter::write() {
   if (failure_.empty()) failing_since_ = now();
   failure_.clear();
   current_ = false;
+  has_unsaved_sets_ = false;
   std::optional<StrategyVerdict> finished_verdict;
   try {
     if (!partial_.empty()) {
       finished_verdict = std::exchange(result_.verdict, decide_verdict(result_.cases));
-    } else if (!has_verdict_) {
-      result_.verdict = decide_verdict(result_.cases);
-      has_verdict_ = true;
+    } else {
+      decide();
     }
     directory_.save(result_);
     current_ = directory_.saved();
@@ -62,6 +67,7 @@ void ResultWriter::write_and_schedule_next() {
   } else {
     next_write_ = starts_a_set ? 0 : begin + 20 * took;
   }
+  if (starts_a_set) next_set_write_ = took >= kLongWrite ? begin + 20 * took : 0;
 }
 
 std::string ResultWriter::saved_files_message() const {
@@ -122,7 +128,8 @@ void ResultWriter::update_set(const SetRecords& set, const BenchmarkResult& so_f
     return !failure_.empty() && static_cast<double>(now() - failing_since_) >= timeout;
   };
   // The next write may be due after the timeout, and the disk may have recovered by now.
-  if (now() >= next_write_ || has_failed_too_long()) write_and_schedule_next();
+  const bool is_due = now() >= next_write_ || (has_unsaved_sets_ && now() >= next_set_write_);
+  if (is_due || has_failed_too_long()) write_and_schedule_next();
   if (has_failed_too_long())
     throw BackendError("its disk has taken no result for " + human_time(timeout));
 }
@@ -168,7 +175,8 @@ void ResultWriter::finish_set(const SetRecords& set, const Samples& samples) {
   has_verdict_ = false;
   partial_.clear();
   trace_.clear();
-  write_and_schedule_next();
+  has_unsaved_sets_ = true;
+  if (now() >= next_set_write_) write_and_schedule_next();
 }
 
 void ResultWriter::complete(const Advisor& advisor, bool all_started) {
@@ -177,6 +185,7 @@ void ResultWriter::complete(const Advisor& advisor, bool all_started) {
   if (result_.complete) result_.fitted_jobs.clear();
   // Only now can every set be compared with those of all other compressors.
   diagnose_cases(result_.cases, result_.profiles, false);
+  decide();
   advisor_ = advisor;
   result_.advice = advisor.advise(result_);
   write();
@@ -199,6 +208,11 @@ std::string ResultWriter::abandon(const std::string& reason) {
   write();
   abandoned_ = true;
   return (failure_.empty() ? "" : failure_ + "; ") + saved_files_message();
+}
+
+bool ResultWriter::has_verdict() const {
+  const std::scoped_lock lock(mutex_);
+  return has_verdict_;
 }
 
 Result ResultWriter::snapshot() const {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Collects a run's result and keeps it on disk. Finished cases are written at once, and the cases
-// in progress can be saved at any moment.
+// Collects a run's result and keeps it on disk. A write costs more with each case, so writes get
+// rarer as it grows. abandon() can save all cases at any moment.
 #pragma once
 
 #include "bench/measure/run/advisor.hpp"
@@ -38,7 +38,8 @@ class ResultWriter {
   /// but saving takes at most 5 % of the run time. Throws BackendError if all writes have failed
   /// for the run's timeout.
   void update_set(const SetRecords& set, const BenchmarkResult& so_far);
-  /// Adds the finished set, discards the partial records, and writes the files.
+  /// Adds the finished set, and discards the partial records. It writes the files, unless they are
+  /// so large that this would take over 5 % of the run time.
   void finish_set(const SetRecords& set, const Samples& samples);
   /// Writes the final result. It is marked complete if all case sets were started, unless the
   /// budget cut a case short.
@@ -51,7 +52,10 @@ class ResultWriter {
   /// Returns the message that check_saved() would throw, or "".
   [[nodiscard]] std::string last_error() const;
 
+  /// Its verdict may lack the latest sets, until complete() or abandon().
   [[nodiscard]] Result snapshot() const;
+  /// Returns whether the verdict has all finished sets, as it does after a set that was written.
+  [[nodiscard]] bool has_verdict() const;
   /// Returns a line such as "Result: FILE" for each file that was written.
   [[nodiscard]] std::string files_text() const;
   /// Returns whether the result file was written at least once.
@@ -62,6 +66,7 @@ class ResultWriter {
   }
 
  private:
+  void decide();
   void write();
   void write_and_schedule_next();
 
@@ -77,6 +82,8 @@ class ResultWriter {
   bool abandoned_ = false;
   bool has_verdict_ = false;  // The result's verdict covers all of its cases.
   Stamp next_write_ = 0;      // the earliest time to save partial records again
+  Stamp next_set_write_ = 0;  // and to save further finished sets
+  bool has_unsaved_sets_ = false;
   mutable std::timed_mutex mutex_;
   Result result_;
   std::vector<CaseRecord> partial_;

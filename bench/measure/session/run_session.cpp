@@ -115,13 +115,15 @@ void warn_if_incomplete(const Result& result, const RunConfig& config,
 void share_table(ControlPlane& control, const ResultWriter* writer, ShutdownHandler& shutdown,
                  const SessionOptions& options) {
   std::string table;
-  if (writer) {
+  // The table costs more with each case, so it is renewed only when the result is written.
+  if (writer && writer->has_verdict()) {
     Screen screen = result_screen(writer->snapshot());
     screen.paths.files = writer->files_text();
     table = screen_text(screen);
   }
-  shutdown.keep_table(control.broadcast(table),
-                      options.format == "table" ? STDOUT_FILENO : STDERR_FILENO);
+  table = control.broadcast(table);
+  if (table.empty()) return;
+  shutdown.keep_table(std::move(table), options.format == "table" ? STDOUT_FILENO : STDERR_FILENO);
 }
 
 // Returns the sets that are finished already, or why the config cannot run on these ranks.
