@@ -8,6 +8,7 @@
 #include "bench/result/output_checks.hpp"
 #include "bench/result/report_page.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_directory.hpp"
 #include "bench/result/result_reader.hpp"
 #include "bench/tools/advice/stored/stored_result.hpp"
 #include "bench/tools/traces/diagnosis/diagnose_arguments.hpp"
@@ -40,6 +41,7 @@ void write_traced_profile(const TraceDiagnosis& diagnosis, const std::string& fi
 
 void replace_report(const std::filesystem::path& file, const DiagnoseArguments& arguments) {
   // Remove the report of an earlier diagnosis, so that it is not mistaken for this one's.
+  keep_foreign_file(report_file(file));
   std::error_code failed;
   std::filesystem::remove(report_file(file), failed);
   if (arguments.report) write_report_page(file, arguments.format);
@@ -68,6 +70,7 @@ ExitCode diagnose_trace_files(const DiagnoseArguments& arguments) {
   if (!arguments.profile_out.empty()) write_traced_profile(diagnosis, arguments.profile_out);
   const std::string document = trace_diagnosis_document(diagnosis).dump() + "\n";
   const std::filesystem::path file = std::filesystem::path(arguments.out) / "diagnosis.json";
+  keep_foreign_file(file);
   write_file(file, document);
   print_notes(diagnosis.run.notes);
   fmt::print("{}", arguments.format == "json" ? document : trace_diagnosis_text(diagnosis));
@@ -94,6 +97,7 @@ ExitCode diagnose_result_file(const std::filesystem::path& result,
   check_not_input(copy, "--out:", {result});
   const DiagnosedResult found = diagnose_result(result, arguments.framework);
   prepare_output_directory(arguments.out);
+  keep_foreign_file(copy);
   write_file(copy, found.result->dump() + "\n");
   print(found);
   replace_report(copy, arguments);

@@ -66,8 +66,12 @@ ExitCode print_result(const std::filesystem::path& path, const std::string& form
     return ExitCode::kOk;
   }
   Result result = read_with_verdict(file);
-  complete_advice(result, file);
   add_versus(result.verdict, StepEvidence(result.cases, result.simulated), baseline);
+  if (format == kVerdictFormat) {
+    print_verdict(result.verdict);
+    return ExitCode::kOk;
+  }
+  complete_advice(result, file);
   if (!result.complete)
     print_notes({file.string() + " is not complete, because its run stopped early"});
   if (format == "json") {
@@ -93,7 +97,7 @@ void add_report_command(CLI::App& app, Action& action) {
   command->add_option("RESULT", *path, "A result.json, its directory, or a directory of launches")
       ->required();
   command->add_option("--format", *format)
-      ->check(CLI::IsMember({kSummary, "table", "json", "csv", "markdown"}));
+      ->check(CLI::IsMember({kSummary, "table", "json", "csv", "markdown", kVerdictFormat}));
   add_json_flag(*command, *format);
   const auto baseline = std::make_shared<std::string>();
   add_baseline_option(*command, *baseline);

@@ -77,7 +77,11 @@ std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& v
   if (differs(&JobRecord::ranks)) name += " with " + counted(record.job.ranks, "rank");
   if (record.job.cluster.empty()) return name;
   if (differs(&JobRecord::cluster)) name += " of " + record.job.cluster;
-  if (differs(&JobRecord::gbps)) name += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
+  // A flag can give a named network any rate, so its name never stands without one.
+  const bool names_network =
+      differs(&JobRecord::cluster) && record.job.gbps > 0 && !record.job.one_node;
+  if (names_network || differs(&JobRecord::gbps))
+    name += fmt::format(" at {:.6g} Gbit/s", record.job.gbps);
   const bool latencies = std::ranges::any_of(verdict.rankings, [&](const JobRanking& ranking) {
     const JobRecord& other = cases[ranking.cases.front()].job;
     return other.cluster == record.job.cluster && other.latency_us != record.job.latency_us;
@@ -85,6 +89,14 @@ std::string job_name(std::span<const CaseRecord> cases, const StrategyVerdict& v
   if (latencies && record.job.running_ranks > 0)
     name += fmt::format(" with {:.6g} us", record.job.latency_us.value_or(0));
   return name;
+}
+
+std::string margin_text(double below, double above, double size, int digits) {
+  constexpr double kNotableShare = 0.1;
+  constexpr double kLopsided = 1.25;
+  const auto [least, most] = std::minmax(below, above);
+  if (most <= kNotableShare * size || most <= kLopsided * least) return fixed(most, digits);
+  return fmt::format("+{}/-{}", fixed(above, digits), fixed(below, digits));
 }
 
 std::string median_text(const Summary& summary, int digits) {

@@ -25,6 +25,10 @@ namespace mergewise {
 [[nodiscard]] std::string job_name(std::span<const CaseRecord> cases,
                                    const StrategyVerdict& verdict, std::size_t index);
 
+/// Returns the cell of a column "+/-" for an interval that reaches so far below and above a figure
+/// of this size. That is the longer side, or both sides of a wide and lopsided one: "+9.2/-4.1".
+[[nodiscard]] std::string margin_text(double below, double above, double size, int digits);
+
 /// Formats the median and its confidence interval in milliseconds, as in "7.0 [6.9, 7.2]". With too
 /// few samples for an interval it gives "7.0 (4 samples)".
 [[nodiscard]] std::string median_text(const Summary& summary, int digits = 1);

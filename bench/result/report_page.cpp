@@ -3,6 +3,7 @@
 
 #include "bench/core/child_process.hpp"
 #include "bench/core/error.hpp"
+#include "bench/result/result_directory.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -48,6 +49,7 @@ void make_report(const std::filesystem::path& result, const std::string& baselin
   const std::string command = find_report_command(directories);
   const auto input = std::filesystem::absolute(result);  // A leading '-' would be an option.
   const auto page = report_file(input);
+  keep_foreign_file(page);
   constexpr Stamp kTimeout = 600'000'000'000;
   std::vector<std::string> words{command, "html", input, "-o", page};
   if (!baseline.empty()) words.push_back("--baseline=" + baseline);

@@ -16,6 +16,7 @@
 #include <chrono>
 #include <ctime>
 #include <fstream>
+#include <sstream>
 
 namespace mergewise {
 namespace {
@@ -128,6 +129,23 @@ std::vector<fs::path> back_up_with_timestamp(std::vector<fs::path> files) {
   return backups;
 }
 
+void keep_foreign_file(const fs::path& file) {
+  if (std::error_code missing; !fs::is_regular_file(file, missing)) return;
+  std::ostringstream content;
+  content << std::ifstream(file).rdbuf();
+  const std::string_view text = content.view();
+  // Each of our pages has our name in its title, and each document in its schema.
+  const bool is_ours =
+      file.extension() == ".html"
+          ? text.contains("</title>") && text.substr(0, text.find("</title>")).contains("Mergewise")
+          : text.contains("\"mergewise/");
+  if (is_ours) return;
+  const fs::path backup = back_up_with_timestamp({file}).at(0);
+  fs::remove(file);
+  fmt::print(stderr, "mergewise: note: {} was not written by Mergewise, and is now {}\n",
+             file.string(), backup.string());
+}
+
 ResultDirectory::ResultDirectory(fs::path directory) : directory_(std::move(directory)) {
   prepare_output_directory(directory_);
   lock_ = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -151,6 +169,7 @@ void ResultDirectory::use_unique_names() {
 void ResultDirectory::continue_older() {
   if (!suffix_.empty()) return;  // Another run has the plain names.
   saved_ = true;
+  keep_foreign_file(report_file(file("result")));
   std::error_code ignored;
   fs::remove(report_file(file("result")), ignored);  // It would show an earlier state.
 }

@@ -54,6 +54,10 @@ class ResultDirectory {
 /// made is used again. Returns the backups' paths. Throws BackendError.
 std::vector<std::filesystem::path> back_up_with_timestamp(std::vector<std::filesystem::path> files);
 
+/// Gives a document or a page that Mergewise did not write a timestamp, and says so. Call it before
+/// you replace or remove a file whose name the user did not choose. Throws BackendError.
+void keep_foreign_file(const std::filesystem::path& file);
+
 /// Returns whether any case has samples, or has ended as ok or failed.
 [[nodiscard]] bool has_measurements(const std::vector<CaseRecord>& cases);
 

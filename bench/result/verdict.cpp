@@ -29,6 +29,25 @@ json step_change_json(const std::optional<StepChange>& change) {
           {"verdict", name_of(change->ordering)}};
 }
 
+json change_range_json(const std::optional<ChangeRange>& range) {
+  if (!range) return nullptr;
+  return {{"least", range->least},
+          {"greatest", range->greatest},
+          {"worst_loss", or_null(range->worst_loss)}};
+}
+
+json rival_change_json(const RivalChange& row) {
+  return {{"own", row.own},
+          {"rival", row.rival},
+          {"jobs", row.jobs},
+          {"faster_jobs", row.faster_jobs},
+          {"slower_jobs", row.slower_jobs},
+          {"bound_jobs", row.bound_jobs},
+          {"mean", step_change_json(row.mean)},
+          {"range", change_range_json(row.range)},
+          {"distrusted", row.is_distrusted}};
+}
+
 json estimate_json(const Estimate& estimate) {
   if (!estimate.value && !estimate.low) return nullptr;
   return {{"value", or_null(estimate.value)},
@@ -107,10 +126,13 @@ json job_ranking_json(const JobRanking& ranking) {
            {"compressor", ranking.compressor},
            {"cases", ranking.cases},
            {"outcome", name_of(ranking.standing)},
+           {"leader", or_null(ranking.leader)},
+           {"machine_bound", ranking.machine_bound},
            {"baseline", or_null(ranking.baseline)},
            {"job_baseline", or_null(ranking.job_baseline)},
            {"bound_ns", or_null(ranking.bound_ns)},
            {"bound_change", or_null(ranking.bound_change)}};
+  if (ranking.versus_baseline) out["versus_baseline"] = *ranking.versus_baseline;
   out["rows"] = std::move(rows);
   return out;
 }
@@ -141,7 +163,10 @@ json headline_json(const Headline& headline) {
            {"by", id_among(std::array{"job", "score", "jobs_led"}, headline.rule)},
            {"jobs", headline.jobs},
            {"jobs_led", headline.jobs_led},
+           {"jobs_won", headline.jobs_won},
            {"leaders", headline.leaders},
+           {"range", change_range_json(headline.range)},
+           {"machine_bound", headline.machine_bound},
            {"change", step_change_json(headline.change)}};
   const auto add = [&](const std::string& key, const std::optional<RunnerUp>& other) {
     out[key] = other ? json(other->index) : json();
@@ -241,6 +266,7 @@ json to_json(const StrategyVerdict& verdict) {
     out["headlines"].push_back(headline_json(headline));
   for (const ClusterRanking& ranking : verdict.clusters)
     out["clusters"].push_back(cluster_ranking_json(ranking));
+  for (const RivalChange& row : verdict.rivals) out["rivals"].push_back(rival_change_json(row));
   return out;
 }
 

@@ -55,8 +55,10 @@ struct GainCause {
 struct RankedStrategy {
   std::string label;      ///< the id, with the options that tell it from others of that id
   std::size_t place = 1;  ///< Strategies that cannot be told apart share it.
-  bool leads = false;     ///< It is not measurably slower than the fastest.
-  bool noisy = false;  ///< It leads only because its comparison with the fastest is inconclusive.
+  bool leads = false;     ///< No other row is measurably faster.
+  /// It leads only because its comparison with the fastest, or with a machine-bound case, is
+  /// inconclusive.
+  bool noisy = false;
   PlanNeeds needs = PlanNeeds::kDdp;  ///< the most that any of its plans needs
   /// Against DDP's default with the same compressor. That baseline itself has none.
   std::optional<StepChange> change{};
@@ -82,13 +84,19 @@ struct JobRanking {
   std::optional<std::size_t> baseline{};  ///< DDP's default with this compressor
   /// DDP's default without compression, or else with the job's first compressor that has one.
   std::optional<std::size_t> job_baseline{};
-  /// The case that --baseline names, with this compressor or else uncompressed.
+  /// The case that --baseline names, with this compressor, or else uncompressed, or else with any.
   std::optional<std::size_t> versus_baseline{};
   std::optional<Nanoseconds> bound_ns{};  ///< iteration_bound(), unless a measured step beat it
   std::optional<double> bound_change{};   ///< against the prediction for `baseline`
   /// The fastest plan comes first, and cases with one plan stand together. Cases that exceed the
   /// GPU's memory come last.
   std::vector<RankedCase> rows{};
+  /// The cases whose step this machine has set, and not their named network. Their true step is
+  /// shorter, so any of them may be the fastest. Only one that beats all other cases has a row.
+  std::vector<std::size_t> machine_bound{};
+  /// The case that a table names as the fastest: DDP's default if it leads, or else the first row.
+  /// Without rows, it is the best of `machine_bound`.
+  std::optional<std::size_t> leader{};
 
   /// Returns null if the case has no row here.
   [[nodiscard]] const RankedCase* row_of(std::size_t index) const;
@@ -125,7 +133,14 @@ struct RunnerUp {
   std::optional<StepChange> change{};
 };
 
-/// Which strategy won with one compressor.
+/// How a strategy fares in the single jobs, whose mean can hide a loss. The changes are fractions.
+struct ChangeRange {
+  double least = 0;
+  double greatest = 0;
+  std::optional<std::size_t> worst_loss{};  ///< the case, if any is clearly slower
+};
+
+/// Which strategy won with one compressor. A job of one rank sends nothing, and does not count.
 struct Headline {
   enum class Rule {
     kJob,      ///< the ranking of the only job
@@ -137,16 +152,33 @@ struct Headline {
   Rule rule = Rule::kJob;
   std::size_t jobs = 1;
   std::size_t jobs_led = 0;
+  std::size_t jobs_won = 0;  ///< those among them in which the first leader has no equal
   /// One case of each leading strategy. It is never empty, and the first is the one to name.
   std::vector<std::size_t> leaders{};
   /// That of the first leader. In a result of one job, it is against the job's baseline.
   std::optional<StepChange> change{};
+  std::optional<ChangeRange> range{};  ///< of the first leader, over several jobs
+  /// The machine-bound cases that may be faster than the leader of their job.
+  std::vector<std::size_t> machine_bound{};
   /// If the first leader cannot clip, this is the fastest strategy that can.
   std::optional<RunnerUp> for_clipping{};
   /// If DDP cannot follow the first leader, this is the fastest strategy that it can follow.
   std::optional<RunnerUp> for_ddp{};
   /// If the first leader gathers 16-bit weights, this is the fastest strategy that does not.
   std::optional<RunnerUp> for_fp32{};
+};
+
+/// The step of the strategy that --baseline names against one rival, in the jobs that have both.
+struct RivalChange {
+  std::size_t own = 0;    ///< a case of that strategy
+  std::size_t rival = 0;  ///< a case of the rival
+  std::size_t jobs = 0;
+  std::size_t faster_jobs = 0;  ///< those in which the strategy is measurably faster
+  std::size_t slower_jobs = 0;
+  std::size_t bound_jobs = 0;  ///< those with a machine-bound step, which the next two leave out
+  std::optional<StepChange> mean{};  ///< the geometric mean
+  std::optional<ChangeRange> range{};
+  bool is_distrusted = false;  ///< The mean rests on a time that is not trusted.
 };
 
 struct StrategyVerdict {
@@ -162,6 +194,8 @@ struct StrategyVerdict {
   std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
 
   std::string versus{};  ///< the label of the strategy that --baseline names, or ""
+  /// By that strategy's compressor, and then by the rival's. The strongest rival comes first.
+  std::vector<RivalChange> rivals{};
 
   /// A skipped job has no figures, so a single job beside it is shown like a single job alone.
   [[nodiscard]] bool has_several_jobs() const { return jobs - skipped_jobs > 1; }

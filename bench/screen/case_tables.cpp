@@ -44,10 +44,11 @@ Term step_term(const StrategyVerdict& verdict) {
   return verdict.launches > 1 ? Term::kStepOfLaunches : Term::kStep;
 }
 
-std::string margin_text(const CaseStep& step, Nanoseconds scale) {
+std::string step_margin(const CaseStep& step, Nanoseconds scale) {
   if (!step.interval) return "-";
-  return step_in_ms(
-      std::max(step.median_ns - step.interval->low, step.interval->high - step.median_ns), scale);
+  const double median = step.median_ns / 1e6;
+  return margin_text(median - step.interval->low / 1e6, step.interval->high / 1e6 - median, median,
+                     ms_digits(scale));
 }
 
 class JobTableMaker {
@@ -91,7 +92,7 @@ class JobTableMaker {
     made.is_distrusted = !facts.distrust.empty();
     made.footnotes = footnotes_of(evidence_.cases(), verdict_, {&index, 1});
     made.cells.insert(made.cells.end(), {buckets_text(facts), step_in_ms(step->median_ns, fastest_),
-                                         margin_text(*step, fastest_)});
+                                         step_margin(*step, fastest_)});
     if (compares()) {
       made.cells.push_back(has_baseline_ ? change_cell(verdict_, index)
                                          : change_text(step->median_ns / fastest_ - 1));
@@ -138,7 +139,7 @@ ScreenRow setting_row(const StepEvidence& evidence, const StrategyVerdict& verdi
   row.is_distrusted = !facts.distrust.empty();
   row.cells.insert(
       row.cells.end(),
-      {step_in_ms(step->median_ns, step->median_ns), margin_text(*step, step->median_ns),
+      {step_in_ms(step->median_ns, step->median_ns), step_margin(*step, step->median_ns),
        hidden_cell(verdict, {&index, 1}), slowdown ? change_text(*slowdown) : "-"});
   return row;
 }

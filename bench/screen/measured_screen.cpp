@@ -31,8 +31,8 @@ Screen measured_screen(const Result& first, const StepEvidence& evidence,
     screen.tables = verdict.has_several_jobs()
                         ? overview_tables(cases, first.profiles, verdict, output_columns())
                         : std::vector{one_job_table(evidence, verdict, skipped)};
-    screen.tables.push_back(versus_table(cases, verdict));
   }
+  screen.tables.append_range(rivals_screen_tables(cases, verdict));
   std::ranges::move(nccl_tables(evidence, verdict), std::back_inserter(screen.tables));
   std::erase_if(screen.tables, [](const ScreenTable& table) { return table.groups.empty(); });
   screen.verdict =

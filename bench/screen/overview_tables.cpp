@@ -210,9 +210,9 @@ ScreenRow score_row(std::span<const CaseRecord> cases, const StrategyVerdict& ve
                 .is_distrusted = is_any_distrusted(verdict, strategy.cases),
                 .footnotes = footnotes_of(cases, verdict, strategy.cases)};
   if (const auto& change = strategy.change; change && change->interval) {
-    const double margin =
-        std::max(change->value - change->interval->low, change->interval->high - change->value);
-    row.cells.back() = fixed(100 * margin, 1);
+    row.cells.back() =
+        margin_text(100 * (change->value - change->interval->low),
+                    100 * (change->interval->high - change->value), 100 * (1 + change->value), 1);
   }
   for (const double ratio : ratios) {
     const auto own = std::ranges::find_if(verdict.scores, [&](const Scores& scores) {

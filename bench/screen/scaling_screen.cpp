@@ -4,8 +4,8 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/screen/row_marks.hpp"
+#include "bench/verdict/rivals.hpp"
 #include "bench/verdict/scaling_tables.hpp"
-#include "bench/verdict/versus.hpp"
 
 #include <fmt/format.h>
 
@@ -102,11 +102,14 @@ ScreenTable leaders_table(std::span<const CaseRecord> cases, const StrategyVerdi
         {.heading = heading,
          .kind = is_text ? ScreenColumn::Kind::kText : ScreenColumn::Kind::kFigure});
   }
+  // A narrow terminal does without the samples per second, and without what the rivals' table has.
+  const std::size_t against_ddp = table.columns.size() - (verdict.versus.empty() ? 1 : 2);
+  table.columns.back().kind = table.columns[against_ddp - 1].kind = ScreenColumn::Kind::kOptional;
+  table.columns[against_ddp].kind = ScreenColumn::Kind::kFigure;
   // The lines above the tables say how many of them ran.
   table.columns.front().heading = counted(leaders.ranks, "rank");
   table.columns.front().terms = {Term::kSpeedup, Term::kChangeOfLeader};
-  table.columns.push_back(
-      {.heading = "hidden", .kind = ScreenColumn::Kind::kOptional, .terms = {Term::kHidden}});
+  table.columns.push_back({.heading = "hidden", .terms = {Term::kHidden}});
   if (!leaders.lines.empty()) table.groups.emplace_back();
   for (const ScalingLeaders::Line& line : leaders.lines) {
     const std::span index(&line.index, 1);
@@ -139,31 +142,22 @@ std::vector<ScreenTable> scaling_screen_tables(std::span<const CaseRecord> cases
   return tables;
 }
 
-ScreenTable versus_table(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
-  ScreenTable table{.title = fmt::format("The change of the step against {}:", verdict.versus),
-                    .columns = {{.heading = "strategy", .kind = ScreenColumn::Kind::kText},
-                                {.heading = "change"}}};
-  const bool has_intervals = verdict.basis != VerdictBasis::kPredicted;
-  if (has_intervals) table.columns.push_back({.heading = "95 % interval"});
-  std::optional<std::size_t> job;
-  for (const JobRanking& ranking : verdict.rankings) {
-    if (!ranking.versus_baseline) continue;
-    if (std::exchange(job, ranking.job) != ranking.job) {
-      table.groups.push_back(
-          {.heading = verdict.has_several_jobs() ? setting_label(cases[ranking.cases[0]]) : ""});
-    }
-    for (const RankedCase& ranked : ranking.rows) {
-      const CaseRow& facts = verdict.rows[ranked.index];
-      ScreenRow row{
-          .cells = {case_name(cases[ranked.index], facts), versus_cell(verdict, ranked.index)},
-          .is_distrusted = !facts.distrust.empty()};
-      const auto ends = ranked.versus ? ranked.versus->interval : std::nullopt;
-      if (has_intervals)
-        row.cells.push_back(ends ? change_text(ends->low) + " to " + change_text(ends->high) : "-");
-      table.groups.back().rows.push_back(std::move(row));
-    }
+std::vector<ScreenTable> rivals_screen_tables(std::span<const CaseRecord> cases,
+                                              const StrategyVerdict& verdict) {
+  const bool has_means =
+      std::ranges::any_of(verdict.rivals, [](const RivalChange& row) { return row.jobs > 1; });
+  std::vector<ScreenTable> tables;
+  for (const RivalsTable& rivals : rivals_tables(cases, verdict)) {
+    ScreenTable table{.title = rivals.title};
+    for (const std::string& heading : rivals.header) table.columns.push_back({.heading = heading});
+    table.columns.front().kind = ScreenColumn::Kind::kText;
+    if (has_means) table.columns.front().terms = {Term::kRival};
+    RowGroup& group = table.groups.emplace_back();
+    for (const RivalsTable::Line& line : rivals.lines)
+      group.rows.push_back({.cells = line.cells, .is_distrusted = line.is_distrusted});
+    tables.push_back(std::move(table));
   }
-  return table;
+  return tables;
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lays out the tables of a run that scales, and that of the changes against --baseline.
+// Lays out the tables of a run that scales, and those of --baseline against its rivals.
 #pragma once
 
 #include "bench/result/result.hpp"
@@ -14,8 +14,8 @@ namespace mergewise {
                                                              const StrategyVerdict& verdict,
                                                              std::size_t width);
 
-/// Returns a table without groups if the verdict has no such changes.
-[[nodiscard]] ScreenTable versus_table(std::span<const CaseRecord> cases,
-                                       const StrategyVerdict& verdict);
+/// Returns none without --baseline.
+[[nodiscard]] std::vector<ScreenTable> rivals_screen_tables(std::span<const CaseRecord> cases,
+                                                            const StrategyVerdict& verdict);
 
 }  // namespace mergewise

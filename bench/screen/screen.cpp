@@ -42,10 +42,13 @@ const char* meaning_of(Term term) {
     case Term::kLowerEnd:
       return ">: at least that, since this machine was slower than the modeled network";
     case Term::kSpeedup:
-      return "speed-up: the efficiency times the ranks; +/- is its 95 % interval";
+      return "speed-up: the efficiency times the ranks";
     case Term::kChangeOfLeader:
-      return "vs: the change of the step against that strategy, with the same compressor if it has "
-             "it";
+      return "vs: the change of the step against that strategy, with the same compressor unless "
+             "it names another";
+    case Term::kRival:
+      return "mean: the geometric mean over the jobs, but for any machine-bound ones\n"
+             "faster, slower: the jobs in which that is clear";
     case Term::kHidden:
       return "hidden: the share of the communication that overlaps with compute";
     case Term::kSlowedShare:

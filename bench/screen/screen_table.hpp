@@ -26,6 +26,7 @@ enum class Term {
   kLowerEnd,
   kSpeedup,
   kChangeOfLeader,
+  kRival,
   kHidden,
   kSlowedShare,
   kUncertainShare,

@@ -6,6 +6,8 @@
 #include "bench/result/untimed.hpp"
 #include "bench/screen/row_marks.hpp"
 #include "bench/verdict/change_range.hpp"
+#include "bench/verdict/headline_text.hpp"
+#include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/sweep_table.hpp"
 
 #include <fmt/format.h>
@@ -13,6 +15,7 @@
 #include <algorithm>
 #include <cctype>
 #include <functional>
+#include <utility>
 
 namespace mergewise {
 namespace {
@@ -45,25 +48,26 @@ class EntryWriter {
         first_(headline.leaders.front()),
         scores_(headline.rule == Headline::Rule::kScore
                     ? verdict.overall_scores(headline.compressor)
-                    : nullptr) {
-    for (const JobRanking& ranking : verdict.rankings) {
-      if (ranking.compressor != headline.compressor || ranking.rows.empty()) continue;
-      rankings_.push_back(&ranking);
-      if (const auto base = verdict.shown_baseline(ranking)) baselines_.push_back(*base);
+                    : nullptr),
+        rankings_(compared_jobs(cases_, verdict, headline.compressor)) {
+    for (const JobRanking* ranking : rankings_) {
+      if (const auto base = verdict.shown_baseline(*ranking)) baselines_.push_back(*base);
     }
   }
 
   [[nodiscard]] std::string text() const {
     const bool is_unsure =
         is_any_distrusted(verdict_, cases_of(first_)) || is_any_distrusted(verdict_, baselines_);
-    std::string lead = leaders();
+    std::string open = open_jobs_text(cases_, verdict_, headline_);
+    std::string lead = is_left_open(headline_) ? std::exchange(open, "") : leaders();
     // A label keeps its spelling, also where it begins the sentence.
     if (is_unsure) {
       lead.insert(0, "Unsure: ");
     } else if (!lead.starts_with(name(first_))) {
       lead[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(lead[0])));
     }
-    std::vector<std::string> sentences{lead, in_plain_ddp(), fast_network(), compressor_effect()};
+    std::vector<std::string> sentences{lead, open.empty() ? "" : "But " + open, in_plain_ddp(),
+                                       fast_network(), compressor_effect()};
     std::erase(sentences, "");
     return join(sentences, " ");
   }
@@ -93,10 +97,10 @@ class EntryWriter {
     return has_one_size ? fmt::format("{} with {}", name(index), tuned) : name(index);
   }
 
-  // Ends a sentence on a strategy's score. `subject` names the strategy if that sentence has
-  // others.
+  // Ends a sentence on a strategy in several jobs. `subject` names the strategy if that sentence
+  // has others.
   [[nodiscard]] std::string with_range(std::size_t index, const std::string& subject = "") const {
-    const auto range = scores_ == nullptr ? std::nullopt : change_range(cases_, verdict_, index);
+    const auto range = change_range(cases_, verdict_, index);
     const bool repeats_the_score = range && range->least == range->greatest && !range->worst_loss;
     if (!range || repeats_the_score) return ".";
     const std::string own = subject.empty() ? "" : subject + ": ";
@@ -124,7 +128,9 @@ class EntryWriter {
 
   // Returns whether the baseline has rivals, and none of them is measurably faster.
   [[nodiscard]] bool keeps_baseline() const {
-    if (baselines_.empty() || headline_.standing >= Standing::kTooFewSamples) return false;
+    if (baselines_.empty() || headline_.standing >= Standing::kTooFewSamples ||
+        !headline_.machine_bound.empty())
+      return false;
     if (scores_ != nullptr)
       return std::ranges::none_of(scores_->rows, is_measured_gain, &ScoredStrategy::change);
     return std::ranges::none_of(rankings_, [&](const JobRanking* ranking) {
@@ -157,7 +163,8 @@ class EntryWriter {
       return fmt::format("nothing {} than DDP's default{}.", is_clearly_faster(),
                          headline_.rule == Headline::Rule::kJob ? scope() : "");
     if (wins && headline_.rule == Headline::Rule::kJobsLed)
-      return fmt::format("{} is the fastest, or ties for that,{}.", all, scope());
+      return fmt::format("{} {}, or ties for that,{}{}", all, is_fastest(), scope(),
+                         with_range(first_));
     if (wins) {
       return fmt::format("{} {}{}{}{}", name_to_follow(first_), is_fastest(), scope(), change,
                          with_range(first_));
@@ -178,7 +185,9 @@ class EntryWriter {
 
   [[nodiscard]] std::string in_plain_ddp() const {
     const auto& ddp = headline_.for_ddp;
-    if (!ddp || headline_.standing >= Standing::kTooFewSamples || keeps_baseline()) return "";
+    if (!ddp || headline_.standing >= Standing::kTooFewSamples || keeps_baseline() ||
+        !headline_.machine_bound.empty())
+      return "";
     if (!is_baseline(ddp->index)) {
       return fmt::format("In plain DDP, {} {}{}{}", name_to_follow(ddp->index),
                          is_first_in_ddp(ddp->index) ? is_fastest() : "ties for first place",

@@ -6,6 +6,7 @@
 #include "bench/result/trust.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/job_tables.hpp"
+#include "bench/verdict/rivals.hpp"
 #include "bench/verdict/scaling_tables.hpp"
 #include "bench/verdict/step_matrix.hpp"
 #include "bench/verdict/versus.hpp"
@@ -131,7 +132,8 @@ RowCells last_csv_cells(const PrintedCase& own) {
   const RankedCase* const ranked = own.ranking.row_of(own.index);
   const std::optional<StepChange> versus = ranked != nullptr ? ranked->versus : std::nullopt;
   const auto changes = csv_ends(versus ? versus->interval : std::nullopt);
-  const std::string unchanged = own.index == own.ranking.versus_baseline ? "0" : "";
+  const std::optional<std::size_t> base = own.ranking.versus_baseline;
+  const std::string unchanged = own.index == base ? "0" : "";
   return {{"comm_ratio", csv_number(row.comm_ratio)},
           {"compute_slowdown_fraction", csv_number(row.compute_slowdown)},
           {"beyond_label", csv_text(options_text(row.beyond_label))},
@@ -151,7 +153,8 @@ RowCells last_csv_cells(const PrintedCase& own) {
           {"samples_per_s_high", csv_number(row.samples_per_s.high)},
           {"versus_fraction", versus ? csv_number(versus->value) : unchanged},
           {"versus_low_fraction", changes.first},
-          {"versus_high_fraction", changes.second}};
+          {"versus_high_fraction", changes.second},
+          {"versus_case", base ? std::to_string(*base) : ""}};
 }
 
 // Each option that is swept over numbers gets a column, so that it can be plotted.
@@ -195,7 +198,7 @@ std::string markdown_line(const std::vector<std::string>& cells) {
 }
 
 RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict,
-                        const Profiles& profiles) {
+                        std::span<const CaseRecord> cases, const Profiles& profiles) {
   const CaseRecord& record = own.record;
   const CaseRow& row = own.row;
   std::string step = own.step_ns ? in_ms(*own.step_ns) : "-";
@@ -230,7 +233,8 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict,
                  {"hidden", hidden_text(row)},
                  {"remarks", markdown_text(join(remarks))}};
   if (!verdict.versus.empty())
-    cells.emplace_back("against " + markdown_text(verdict.versus), versus_cell(verdict, own.index));
+    cells.emplace_back("against " + markdown_text(verdict.versus),
+                       markdown_text(versus_cell(cases, verdict, own.index)));
   return cells;
 }
 
@@ -330,6 +334,19 @@ std::string markdown_scaling(std::span<const CaseRecord> cases, const StrategyVe
   return text + "\n" + markdown_table(std::move(lines));
 }
 
+std::string markdown_rivals(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {
+  std::string text;
+  for (const RivalsTable& table : rivals_tables(cases, verdict)) {
+    std::vector<std::vector<std::string>> lines{table.header};
+    for (const RivalsTable::Line& line : table.lines) {
+      lines.push_back(line.cells);
+      if (line.is_distrusted) lines.back().front() += " (do not trust)";
+    }
+    text += fmt::format("\n{}\n\n{}", markdown_text(table.title), markdown_table(std::move(lines)));
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string case_rows(const Result& result, const StrategyVerdict& verdict,
@@ -347,8 +364,8 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
       add_printed_times(own, verdict.basis);
       std::vector<std::string> header;
       std::vector<std::string> cells;
-      for (auto& [name, cell] :
-           is_csv ? csv_cells(own, verdict) : markdown_cells(own, verdict, result.profiles)) {
+      for (auto& [name, cell] : is_csv ? csv_cells(own, verdict)
+                                       : markdown_cells(own, verdict, cases, result.profiles)) {
         header.emplace_back(name);
         cells.push_back(std::move(cell));
       }
@@ -368,9 +385,13 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
     }
   }
   // The table of the cases comes first, because scripts read it from the first line on.
-  if (!is_csv && has_scaling_tables(cases, verdict)) return text + markdown_scaling(cases, verdict);
-  if (is_csv || !has_step_matrix(cases, verdict)) return text;
-  return text + markdown_matrix(cases, result.profiles, verdict);
+  if (is_csv) return text;
+  if (has_scaling_tables(cases, verdict)) {
+    text += markdown_scaling(cases, verdict);
+  } else if (has_step_matrix(cases, verdict)) {
+    text += markdown_matrix(cases, result.profiles, verdict);
+  }
+  return text + markdown_rivals(cases, verdict);
 }
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells how a strategy fares in the single jobs behind its score, whose mean can hide a loss.
+// Tells how a strategy fares in the single jobs, since a mean or a count of wins can hide a loss.
 #pragma once
 
 #include "bench/result/result.hpp"
@@ -7,18 +7,17 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 
 namespace mergewise {
 
-/// The changes are fractions, against DDP's default with the same compressor.
-struct ChangeRange {
-  double least = 0;
-  double greatest = 0;
-  std::optional<std::size_t> worst_loss{};  ///< the case, if any is clearly slower
-};
+/// Each change comes with its case. Returns nothing if there is none.
+[[nodiscard]] std::optional<ChangeRange> range_of_changes(
+    std::span<const std::pair<std::size_t, StepChange>> changes);
 
-/// `index` is any case of the strategy. Returns nothing for the baseline, and without a score over
-/// several jobs.
+/// Returns the range against DDP's default with the same compressor, over the jobs of the score or
+/// else over all. `index` is any case of the strategy. Returns nothing for the baseline, and for
+/// fewer than two jobs.
 [[nodiscard]] std::optional<ChangeRange> change_range(std::span<const CaseRecord> cases,
                                                       const StrategyVerdict& verdict,
                                                       std::size_t index);

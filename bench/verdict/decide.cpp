@@ -2,6 +2,7 @@
 #include "bench/verdict/decide.hpp"
 
 #include "bench/loaders/planning.hpp"
+#include "bench/verdict/change_range.hpp"
 #include "bench/verdict/cluster_rankings.hpp"
 #include "bench/verdict/cluster_text.hpp"
 #include "bench/verdict/job_rankings.hpp"
@@ -68,9 +69,10 @@ Headline headline_of_job(const StepEvidence& evidence, const StrategyVerdict& ve
   const auto fastest_of = [&](const auto& accepts) -> std::optional<RunnerUp> {
     std::vector<const RankedCase*> tied;
     for (const RankedCase& row : ranking.rows) {
-      if (accepts(row, row.index) &&
-          (tied.empty() || row_ordering(evidence, ranking, row, *tied[0]) != Ordering::kSlower))
-        tied.push_back(&row);
+      const auto beats_it = [&](const RankedCase* other) {
+        return row_ordering(evidence, ranking, row, *other) == Ordering::kSlower;
+      };
+      if (accepts(row, row.index) && std::ranges::none_of(tied, beats_it)) tied.push_back(&row);
     }
     if (accepts(named, named.index) || tied.empty()) return std::nullopt;
     const RankedCase& row = row_to_name(evidence, ranking, tied);
@@ -119,7 +121,9 @@ Headline headline_of_scores(const StrategyVerdict& verdict, const Scores& scores
   return headline;
 }
 
-Headline headline_of_jobs_led(const std::vector<const JobRanking*>& rankings) {
+// A job that a machine-bound case leaves open counts for nobody.
+Headline headline_of_jobs_led(const StepEvidence& evidence,
+                              const std::vector<const JobRanking*>& rankings) {
   Headline headline{.compressor = rankings[0]->compressor,
                     .rule = Headline::Rule::kJobsLed,
                     .jobs = rankings.size()};
@@ -128,7 +132,8 @@ Headline headline_of_jobs_led(const std::vector<const JobRanking*>& rankings) {
   bool noisy = false;
   for (const JobRanking* ranking : rankings) {
     headline.standing = std::min(headline.standing, ranking->standing);
-    if (ranking->standing >= Standing::kTooFewSamples) continue;
+    if (ranking->standing >= Standing::kTooFewSamples || !open_bounds(evidence, *ranking).empty())
+      continue;
     noisy = noisy || ranking->standing == Standing::kNoisy;
     for (const RankedCase& row : ranking->rows) {
       if (!row.leads) continue;
@@ -145,7 +150,24 @@ Headline headline_of_jobs_led(const std::vector<const JobRanking*>& rankings) {
   }
   headline.standing = noisy ? Standing::kNoisy : Standing::kTie;
   if (headline.leaders.size() == 1) headline.standing = Standing::kWinner;
+  const auto first = std::ranges::find(leaders, headline.leaders.front(), &RankedCase::index);
+  headline.jobs_won =
+      static_cast<std::size_t>(std::ranges::count_if(rankings, [&](const JobRanking* job) {
+        return job->standing == Standing::kWinner && job->rows.front().label == (*first)->label;
+      }));
   return headline;
+}
+
+void add_reservations(Headline& headline, const StepEvidence& evidence,
+                      const StrategyVerdict& verdict) {
+  headline.range = change_range(evidence.cases(), verdict, headline.leaders.front());
+  for (const JobRanking& ranking : verdict.rankings) {
+    if (ranking.compressor != headline.compressor) continue;
+    const CaseList open = open_bounds(evidence, ranking);
+    headline.machine_bound.append_range(open);
+    const bool is_uncounted = ranking.rows.empty() && !open.empty();
+    if (is_uncounted && headline.rule == Headline::Rule::kJobsLed) ++headline.jobs;
+  }
 }
 
 // A headline must not name a sole winner that the ranking of a cluster does not.
@@ -187,19 +209,17 @@ StrategyVerdict decide_verdict(const StepEvidence& evidence) {
   }
   verdict.skipped_jobs = skipped.size();
   for (const std::string& compressor : ranked_compressors(verdict.rankings)) {
-    std::vector<const JobRanking*> own;
-    for (const JobRanking& ranking : verdict.rankings) {
-      if (ranking.compressor == compressor && !ranking.rows.empty()) own.push_back(&ranking);
-    }
+    const auto own = compared_jobs(evidence.cases(), verdict, compressor);
     std::vector<Scores> scores = score_strategies(evidence, verdict, compressor);
     if (!scores.empty() && !scores[0].comm_ratio) {
       verdict.headlines.push_back(headline_of_scores(verdict, scores[0]));
     } else if (own.size() == 1) {
       verdict.headlines.push_back(headline_of_job(evidence, verdict, *own[0]));
     } else {
-      verdict.headlines.push_back(headline_of_jobs_led(own));
+      verdict.headlines.push_back(headline_of_jobs_led(evidence, own));
     }
     std::ranges::move(scores, std::back_inserter(verdict.scores));
+    add_reservations(verdict.headlines.back(), evidence, verdict);
   }
   verdict.clusters = rank_clusters(evidence.cases(), verdict);
   for (ClusterRanking& ranking : verdict.clusters)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/verdict/headline_text.hpp"
 
+#include "bench/core/add_if_new.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
@@ -10,6 +11,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 namespace mergewise {
 namespace {
@@ -46,7 +48,10 @@ class HeadlineWriter {
     if (headline_.standing == Standing::kAlone) return "";
     const std::string start = compressor_phrase(headline_.compressor) + ", ";
     if (headline_.standing == Standing::kTooFewSamples) return start + undecided();
-    return start + leaders() + range() + weights() + runners_up() + doubt();
+    const std::string open = open_jobs_text(cases_, verdict_, headline_);
+    if (is_left_open(headline_)) return start + open;
+    return start + leaders() + range() + (open.empty() ? "" : " But " + open) + weights() +
+           runners_up() + doubt();
   }
 
  private:
@@ -70,11 +75,7 @@ class HeadlineWriter {
   // A strategy also leads the jobs in which it only ties.
   [[nodiscard]] std::string lead() const {
     if (headline_.rule != Headline::Rule::kJobsLed) return "is the fastest" + scope();
-    const auto wins = static_cast<std::size_t>(
-        std::ranges::count_if(verdict_.rankings, [&](const JobRanking& job) {
-          return job.compressor == headline_.compressor && job.standing == Standing::kWinner &&
-                 job.rows.front().label == row(first_).label;
-        }));
+    const std::size_t wins = headline_.jobs_won;
     const std::size_t ties = headline_.jobs_led - wins;
     if (wins == 0) return "shares first place" + scope();
     return fmt::format("is the fastest in {} of {} jobs", wins, headline_.jobs) +
@@ -140,7 +141,7 @@ class HeadlineWriter {
   }
 
   [[nodiscard]] std::string range() const {
-    const std::optional<ChangeRange> own = change_range(cases_, verdict_, first_);
+    const std::optional<ChangeRange>& own = headline_.range;
     if (!own) return "";
     const std::string loss =
         own->worst_loss ? ", and it loses on " + job_name(cases_, verdict_, *own->worst_loss) : "";
@@ -256,11 +257,33 @@ std::string compression_sentence(std::span<const CaseRecord> cases, const Strate
 }  // namespace
 
 std::string step_in_ms(Nanoseconds time, Nanoseconds scale) {
-  return fixed(time / 1e6, scale >= 1e6 ? 1 : 3);
+  return fixed(time / 1e6, ms_digits(scale));
 }
 
 std::string compressor_phrase(const std::string& compressor) {
   return compressor == "none" ? "Without compression" : "With " + compressor;
+}
+
+std::string open_jobs_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                           const Headline& headline) {
+  if (headline.machine_bound.empty()) return "";
+  std::vector<std::string> labels;
+  std::set<std::size_t> jobs;
+  for (const std::size_t index : headline.machine_bound) {
+    add_if_new(labels, verdict.rows[index].label);
+    jobs.insert(verdict.ranking_of(index).job);
+  }
+  std::string where = " in " + counted(std::ssize(jobs), "job");
+  if (jobs.size() == 1) where = " on " + job_name(cases, verdict, headline.machine_bound.front());
+  return fmt::format(
+      "it is unclear which strategy is the fastest{}, since this machine was too slow for {}.",
+      verdict.has_several_jobs() ? where : "", join_with_and(labels, kMaxEnumerated));
+}
+
+bool is_left_open(const Headline& headline) {
+  const bool leads_other_jobs = headline.rule == Headline::Rule::kJobsLed && headline.jobs_led > 0;
+  return !headline.machine_bound.empty() && headline.standing == Standing::kNoisy &&
+         !leads_other_jobs;
 }
 
 std::string headlines_text(std::span<const CaseRecord> cases, const StrategyVerdict& verdict) {

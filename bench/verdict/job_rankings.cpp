@@ -17,11 +17,37 @@ namespace {
 // A cause that explains less of a gain than this is not named.
 constexpr double kLeastCauseShare = 0.1;
 
-// Returns the cases with a step, grouped by their plans. The fastest plan comes first.
+// A case with a step tells what its plan takes, also for a machine-bound case of that plan.
+CaseList machine_bound_cases(const StepEvidence& evidence, const CaseList& cases,
+                             const CaseList& timed) {
+  CaseList bound = cases;
+  std::erase_if(bound, [&](std::size_t i) {
+    return !evidence.is_machine_bound(i) ||
+           std::ranges::any_of(timed, [&](std::size_t j) { return evidence.same_plan(i, j); });
+  });
+  std::ranges::stable_sort(bound, {}, [&](std::size_t i) { return evidence.step(i); });
+  return bound;
+}
+
+// Sets `machine_bound`, and returns the cases that get a row.
+CaseList cases_to_rank(const StepEvidence& evidence, JobRanking& ranking) {
+  CaseList timed = ranking.cases;
+  std::erase_if(timed, [&](std::size_t i) { return !evidence.has_step(i); });
+  ranking.machine_bound = machine_bound_cases(evidence, ranking.cases, timed);
+  CaseList ranked = timed;
+  for (const std::size_t i : ranking.machine_bound) {
+    const auto is_beaten = [&](std::size_t other) {
+      return evidence.change(i, other, timed).ordering == Ordering::kFaster;
+    };
+    if (!timed.empty() && std::ranges::all_of(timed, is_beaten)) ranked.push_back(i);
+  }
+  return ranked;
+}
+
+// Returns the cases grouped by their plans. The fastest plan comes first.
 std::vector<CaseList> sorted_plans(const StepEvidence& evidence, const CaseList& cases) {
   std::vector<CaseList> plans;
   for (const std::size_t i : cases) {
-    if (!evidence.has_step(i)) continue;
     const auto same = std::ranges::find_if(
         plans, [&](const CaseList& plan) { return evidence.same_plan(plan.front(), i); });
     (same == plans.end() ? plans.emplace_back() : *same).push_back(i);
@@ -36,7 +62,7 @@ std::vector<CaseList> sorted_plans(const StepEvidence& evidence, const CaseList&
 }
 
 void add_rows(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRanking& ranking) {
-  for (const CaseList& plan : sorted_plans(evidence, ranking.cases)) {
+  for (const CaseList& plan : sorted_plans(evidence, cases_to_rank(evidence, ranking))) {
     for (const std::size_t i : plan) {
       RankedCase& row = ranking.rows.emplace_back();
       row.label = rows[i].label;
@@ -58,7 +84,7 @@ std::optional<std::size_t> find_baseline(const StepEvidence& evidence, const Job
     return !cases[i].choice.options.is_word("unit", "layer");
   });
   for (const std::size_t i : defaults) {
-    if (evidence.has_step(i)) return i;
+    if (ranking.row_of(i) != nullptr) return i;
     if (cases[i].outcome.status != CaseStatus::kSkipped || cases[i].planned.plan.groups.empty())
       continue;
     for (const RankedCase& row : ranking.rows) {
@@ -99,6 +125,17 @@ void drop_beaten_bound(const StepEvidence& evidence, JobRanking& ranking) {
   ranking.bound_change.reset();
 }
 
+// Nobody should leave DDP's default for a gain that is not measurable.
+std::optional<std::size_t> leader_of(const JobRanking& ranking) {
+  if (ranking.rows.empty()) {
+    if (ranking.machine_bound.empty()) return std::nullopt;
+    return ranking.machine_bound.front();
+  }
+  const bool keeps_baseline = ranking.standing < Standing::kTooFewSamples && ranking.baseline &&
+                              ranking.row_of(*ranking.baseline)->leads;
+  return keeps_baseline ? ranking.baseline : ranking.rows.front().index;
+}
+
 void rank_job(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRanking& ranking) {
   add_rows(evidence, rows, ranking);
   if (ranking.rows.empty()) return;
@@ -106,6 +143,7 @@ void rank_job(const StepEvidence& evidence, std::span<const CaseRow> rows, JobRa
       assign_places(ranking.rows, [&](const RankedCase& later, const RankedCase& earlier) {
         return row_ordering(evidence, ranking, later, earlier);
       });
+  if (!open_bounds(evidence, ranking).empty()) leave_open(ranking.rows, ranking.standing);
   // A case that the run did not reach may be the fastest.
   if (std::ranges::any_of(ranking.cases, [&](std::size_t i) {
         return evidence.cases()[i].outcome.status == CaseStatus::kPartial &&
@@ -179,6 +217,32 @@ CaseList ranked_cases(const JobRanking& ranking) {
   return cases;
 }
 
+CaseList open_bounds(const StepEvidence& evidence, const JobRanking& ranking) {
+  CaseList open = ranking.machine_bound;
+  const auto has_first_plan = [&](std::size_t i) {
+    return !ranking.rows.empty() && evidence.same_plan(i, ranking.rows.front().index);
+  };
+  // Among several bound plans, even the one with the shortest step is not known to be the fastest.
+  if (std::ranges::all_of(open, has_first_plan)) return {};
+  return open;
+}
+
+bool is_of_one_rank(const CaseRecord& record) {
+  return record.job.ranks == 1 && !record.job.ratio_fit && !record.set.comm_ratio;
+}
+
+std::vector<const JobRanking*> compared_jobs(std::span<const CaseRecord> cases,
+                                             const StrategyVerdict& verdict,
+                                             const std::string& compressor) {
+  std::vector<const JobRanking*> jobs;
+  for (const JobRanking& ranking : verdict.rankings) {
+    if (ranking.compressor == compressor && !ranking.rows.empty()) jobs.push_back(&ranking);
+  }
+  const auto is_alone = [&](const JobRanking* job) { return is_of_one_rank(cases[job->cases[0]]); };
+  if (!std::ranges::all_of(jobs, is_alone)) std::erase_if(jobs, is_alone);
+  return jobs;
+}
+
 CaseList cases_in_table_order(const JobRanking& ranking) {
   CaseList cases = ranked_cases(ranking);
   for (const std::size_t index : ranking.cases) {
@@ -206,6 +270,7 @@ std::vector<JobRanking> rank_jobs(const StepEvidence& evidence, std::span<const 
   for (JobRanking& ranking : rankings) {
     rank_job(evidence, rows, ranking);
     drop_beaten_bound(evidence, ranking);
+    ranking.leader = leader_of(ranking);
   }
   compare_across_compressors(evidence, rankings);
   return rankings;

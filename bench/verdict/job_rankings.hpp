@@ -18,6 +18,17 @@ namespace mergewise {
 /// Returns the cases that have a row, in the order of the rows.
 [[nodiscard]] CaseList ranked_cases(const JobRanking& ranking);
 
+/// Returns the machine-bound cases if they leave it open which plan is the fastest, and else none.
+[[nodiscard]] CaseList open_bounds(const StepEvidence& evidence, const JobRanking& ranking);
+
+/// All strategies tie on one rank, which sends nothing.
+[[nodiscard]] bool is_of_one_rank(const CaseRecord& record);
+
+/// Returns the compressor's rankings that have rows. Those of one rank count only if all are such.
+[[nodiscard]] std::vector<const JobRanking*> compared_jobs(std::span<const CaseRecord> cases,
+                                                           const StrategyVerdict& verdict,
+                                                           const std::string& compressor);
+
 /// Returns all cases in the order of a table: those with a row, and then the unranked ones.
 [[nodiscard]] CaseList cases_in_table_order(const JobRanking& ranking);
 

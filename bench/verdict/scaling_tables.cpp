@@ -93,28 +93,29 @@ ScalingGrid grid_of(std::span<const CaseRecord> cases, const StrategyVerdict& ve
   return grid;
 }
 
-// Nobody should leave DDP's default for a gain that is not measurable.
-const RankedCase& shown_leader(const JobRanking& ranking) {
-  const RankedCase* const baseline = ranking.baseline ? ranking.row_of(*ranking.baseline) : nullptr;
-  const bool is_decided = ranking.standing < Standing::kTooFewSamples;
-  return is_decided && baseline != nullptr && baseline->leads ? *baseline : ranking.rows.front();
-}
-
 std::string standing_remark(Standing standing) {
   if (standing == Standing::kWinner || standing == Standing::kAlone) return "";
   return standing == Standing::kTie ? " (tie)" : " (unclear)";
 }
 
-// The cluster's name is enough, unless another network of the result has it too.
+// A flag can give a named network any rate, so its name never stands without one.
 std::string leader_network(std::span<const CaseRecord> cases, const CaseRecord& record) {
   const JobRecord& job = record.job;
-  const bool is_ambiguous = std::ranges::any_of(cases, [&](const CaseRecord& other) {
-    return other.job.cluster == job.cluster &&
-           (other.job.gbps != job.gbps || other.job.latency_us != job.latency_us);
+  std::string name = network_column(record).name;
+  if (job.cluster.empty() || job.gbps <= 0) return name;
+  name += fmt::format(", {:.4g} Gbit/s", job.gbps);
+  const bool has_latencies = std::ranges::any_of(cases, [&](const CaseRecord& other) {
+    return other.job.cluster == job.cluster && other.job.latency_us != job.latency_us;
   });
-  const ScalingGrid::Network network = network_column(record);
-  return is_ambiguous ? fmt::format("{:.4g} Gbit/s, {:.4g}us", job.gbps, job.latency_us.value_or(0))
-                      : network.name;
+  return has_latencies ? name + fmt::format(", {:.4g}us", job.latency_us.value_or(0)) : name;
+}
+
+std::string leader_change(const JobRanking& ranking, std::size_t leader) {
+  if (leader == ranking.baseline) return "baseline";
+  const RankedCase* const row = ranking.row_of(leader);
+  if (row == nullptr || !row->change) return "-";
+  return bounded_change(*row->change, std::ranges::contains(ranking.machine_bound, leader),
+                        std::ranges::contains(ranking.machine_bound, ranking.baseline));
 }
 
 }  // namespace
@@ -154,25 +155,30 @@ ScalingLeaders scaling_leaders(std::span<const CaseRecord> cases, const Strategy
   const bool names_workloads = scaled_workloads(cases).size() > 1;
   ScalingLeaders table{
       .ranks = largest.ranks,
-      .header = {ranks_text(largest), "fastest", "speed-up", "+/-", "samples/s", "vs-DDP"}};
+      .header = {ranks_text(largest), "fastest", "speed-up", "samples/s", "vs-DDP"}};
+  const bool has_intervals = verdict.basis != VerdictBasis::kPredicted;
+  if (has_intervals) table.header.insert(table.header.begin() + 3, "95 %");
   if (!verdict.versus.empty()) table.header.push_back("vs-" + verdict.versus);
   for (const JobRanking& ranking : verdict.rankings) {
     const CaseRecord& first = cases[ranking.cases.front()];
-    if (first.job.ranks != largest.ranks || ranking.rows.empty()) continue;
-    const RankedCase& leader = shown_leader(ranking);
-    const CaseRow& row = verdict.rows[leader.index];
+    if (first.job.ranks != largest.ranks || !ranking.leader) continue;
+    const std::size_t leader = *ranking.leader;
+    const CaseRow& row = verdict.rows[leader];
     const Estimate& speedup = row.speedup;
     const int digits = largest.ranks < 10 ? 2 : 1;
-    const std::string change = leader.change ? change_text(leader.change->value) : "-";
     std::vector<std::string> cells{
         (names_workloads ? workload_label(first) + ", " : "") + leader_network(cases, first),
-        case_name(cases[leader.index], row) + standing_remark(ranking.standing),
-        estimate_cell(speedup, 1, digits),
-        speedup.low && speedup.high ? fixed((*speedup.high - *speedup.low) / 2, digits) : "-",
-        throughput_cell(row.samples_per_s),
-        leader.index == ranking.baseline ? "baseline" : change};
-    if (!verdict.versus.empty()) cells.push_back(versus_cell(verdict, leader.index));
-    table.lines.push_back({.index = leader.index, .cells = std::move(cells)});
+        case_name(cases[leader], row) + standing_remark(ranking.standing),
+        estimate_cell(speedup, 1, digits)};
+    if (has_intervals) {
+      cells.push_back(speedup.low && speedup.high
+                          ? fixed(*speedup.low, digits) + "-" + fixed(*speedup.high, digits)
+                          : "-");
+    }
+    cells.push_back(throughput_cell(row.samples_per_s));
+    cells.push_back(leader_change(ranking, leader));
+    if (!verdict.versus.empty()) cells.push_back(versus_cell(cases, verdict, leader));
+    table.lines.push_back({.index = leader, .cells = std::move(cells)});
   }
   return table;
 }

@@ -138,6 +138,10 @@ std::optional<Scores> scores_over(const StepEvidence& evidence, const StrategyVe
       assign_places(scores.rows, [&](const ScoredStrategy& later, const ScoredStrategy& earlier) {
         return evidence.mean_change(later.cases, earlier.cases).ordering;
       });
+  // The score leaves out the jobs or the strategy of a machine-bound case, which may be the best.
+  const bool is_open = std::ranges::any_of(
+      candidates, [&](std::size_t k) { return !open_bounds(evidence, rankings[k]).empty(); });
+  if (is_open) leave_open(scores.rows, scores.standing);
   scores.bound_change = mean_bound_change(rankings, scores.rankings);
   return scores;
 }
@@ -152,11 +156,9 @@ std::vector<Scores> score_strategies(const StepEvidence& evidence, const Strateg
   std::set<std::tuple<std::string, double, std::optional<double>>> networks;
   for (std::size_t k = 0; k < rankings.size(); ++k) {
     const CaseRecord& first = evidence.cases()[rankings[k].cases[0]];
-    // All strategies tie on one rank, which sends nothing.
-    const bool alone = first.job.ranks == 1 && !first.job.ratio_fit && !first.set.comm_ratio;
     if (is_on_named_network(first))
       networks.emplace(first.job.cluster, first.job.gbps, first.job.latency_us);
-    if (rankings[k].compressor != compressor || alone) continue;
+    if (rankings[k].compressor != compressor || is_of_one_rank(first)) continue;
     all.push_back(k);
     if (const auto ratio = requested_ratio(first.job.ratio_fit)) by_ratio[*ratio].push_back(k);
   }

@@ -83,15 +83,35 @@ Nanoseconds StepEvidence::step_of(const CaseRecord& record) const {
                                             : record.timed.summary.value().median;
 }
 
-bool StepEvidence::has_step(std::size_t i) const {
+bool StepEvidence::has_time(std::size_t i) const {
   return std::ranges::all_of(launches_, [&](std::span<const CaseRecord> launch) {
     const CaseRecord& record = launch[i];
     if (basis_ == VerdictBasis::kPredicted) return record.predicted.step_ns && is_ranked(record);
-    const bool missed_network =
-        is_on_named_network(record) && record.outcome.flags.has(Flag::kMachineBound);
-    return is_timed(record) && !sends_nothing(record.outcome.flags) && !is_swept(record) &&
-           !missed_network;
+    return is_timed(record) && !sends_nothing(record.outcome.flags) && !is_swept(record);
   });
+}
+
+bool StepEvidence::misses_network(std::size_t i) const {
+  return basis_ != VerdictBasis::kPredicted &&
+         std::ranges::any_of(launches_, [&](std::span<const CaseRecord> launch) {
+           return is_on_named_network(launch[i]) &&
+                  launch[i].outcome.flags.has(Flag::kMachineBound);
+         });
+}
+
+bool StepEvidence::has_step(std::size_t i) const { return has_time(i) && !misses_network(i); }
+
+bool StepEvidence::is_machine_bound(std::size_t i) const {
+  return misses_network(i) && has_time(i);
+}
+
+Ordering StepEvidence::within_bounds(Ordering ordering, const CaseList& of,
+                                     const CaseList& over) const {
+  const auto is_bound = [&](std::size_t i) { return misses_network(i); };
+  const bool may_be_faster = ordering != Ordering::kFaster && std::ranges::any_of(of, is_bound);
+  const bool may_be_slower = ordering != Ordering::kSlower && std::ranges::any_of(over, is_bound);
+  const bool is_open = ordering != Ordering::kTooFewSamples && (may_be_faster || may_be_slower);
+  return is_open ? Ordering::kInconclusive : ordering;
 }
 
 Nanoseconds StepEvidence::step(std::size_t i) const {
@@ -168,11 +188,14 @@ StepChange StepEvidence::change(std::size_t of, std::size_t over, const CaseList
   if (basis_ != VerdictBasis::kMeasured || same_plan(of, over)) return found;
   const auto twins_of = [&](std::size_t i) {
     CaseList twins = job;
-    std::erase_if(twins, [&](std::size_t other) { return !same_plan(i, other); });
+    std::erase_if(twins, [&](std::size_t other) {
+      return !same_plan(i, other) || misses_network(i) != misses_network(other);
+    });
+    if (twins.empty()) twins = {i};
     return twins;
   };
   const PlanComparison plans = compare_pair(cases(), twins_of(of), twins_of(over));
-  found.ordering = plans.ordering;
+  found.ordering = within_bounds(plans.ordering, {of}, {over});
   if (found.interval) found.interval = as_changes(plans.ratio.interval);
   return found;
 }
@@ -216,6 +239,7 @@ StepChange StepEvidence::mean_change(const CaseList& of, const CaseList& over) c
   // Two cases of one plan differ only by noise, which must not make either of them faster.
   const auto real = mean_ratio(of, over, true);
   found.ordering = real ? ordering_of(*real, kMinSamplesForInterval) : Ordering::kTooFewSamples;
+  found.ordering = within_bounds(found.ordering, of, over);
   return found;
 }
 

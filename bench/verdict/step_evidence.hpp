@@ -30,8 +30,8 @@ struct GainParts {
 /// Returns the geometric mean of one figure of each of several launches, given as its logarithm.
 [[nodiscard]] Ratio between_launches(std::span<const double> logs);
 
-/// It refers to the cases, which must outlive it. All members but cases(), has_step() and mean_of()
-/// take only cases that have a step.
+/// It refers to the cases, which must outlive it. All members but cases(), has_step(),
+/// is_machine_bound() and mean_of() take only cases that have a step or are machine-bound.
 class StepEvidence {
  public:
   StepEvidence(std::span<const CaseRecord> cases, bool simulated);
@@ -47,6 +47,9 @@ class StepEvidence {
   /// Returns whether every launch has a time for the case that says something on its strategy.
   /// On a named network, that rules out a time that the machine has set.
   [[nodiscard]] bool has_step(std::size_t i) const;
+  /// Returns whether only that keeps it from having one. Its step() is then an upper bound, so a
+  /// comparison can prove it faster, but never slower or equal.
+  [[nodiscard]] bool is_machine_bound(std::size_t i) const;
   [[nodiscard]] Nanoseconds step(std::size_t i) const;
   [[nodiscard]] std::optional<Interval> step_interval(std::size_t i) const;
   /// This holds only if it holds in every launch.
@@ -90,6 +93,10 @@ class StepEvidence {
   [[nodiscard]] std::optional<GainParts> gain_parts(std::size_t of, std::size_t over) const;
 
  private:
+  [[nodiscard]] bool has_time(std::size_t i) const;
+  [[nodiscard]] bool misses_network(std::size_t i) const;
+  [[nodiscard]] Ordering within_bounds(Ordering ordering, const CaseList& of,
+                                       const CaseList& over) const;
   [[nodiscard]] Nanoseconds step_of(const CaseRecord& record) const;
   [[nodiscard]] std::optional<Ratio> mean_ratio(const CaseList& of, const CaseList& over,
                                                 bool skips_equal_plans) const;

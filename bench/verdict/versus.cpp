@@ -4,7 +4,7 @@
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
-#include "bench/verdict/job_rankings.hpp"
+#include "bench/verdict/rivals.hpp"
 
 #include <fmt/format.h>
 
@@ -43,24 +43,31 @@ void add_versus(StrategyVerdict& verdict, const StepEvidence& evidence,
                 const std::string& baseline) {
   if (baseline.empty()) return;
   verdict.versus = baseline_label(verdict, evidence.cases(), baseline);
-  const auto has_label = [&](std::size_t i) { return verdict.rows[i].label == verdict.versus; };
-  std::map<std::size_t, const JobRanking*> uncompressed;
+  const auto case_in = [&](const JobRanking& ranking) -> std::optional<std::size_t> {
+    const auto found = std::ranges::find_if(
+        ranking.cases, [&](std::size_t i) { return verdict.rows[i].label == verdict.versus; });
+    return found == ranking.cases.end() ? std::nullopt : std::optional(*found);
+  };
+  std::map<std::size_t, std::size_t> of_jobs;
   for (const JobRanking& ranking : verdict.rankings) {
-    if (ranking.compressor == "none") uncompressed[ranking.job] = &ranking;
+    const std::optional<std::size_t> own = case_in(ranking);
+    if (own && (ranking.compressor == "none" || !of_jobs.contains(ranking.job)))
+      of_jobs[ranking.job] = *own;
   }
+  std::vector<std::pair<std::size_t, std::size_t>> pairs;
   for (JobRanking& ranking : verdict.rankings) {
-    const bool has_own = std::ranges::any_of(ranking.cases, has_label);
-    if (!has_own && !uncompressed.contains(ranking.job)) continue;
-    CaseList compared = ranked_cases(has_own ? ranking : *uncompressed.at(ranking.job));
-    const auto found = std::ranges::find_if(compared, has_label);
-    if (found == compared.end()) continue;
-    const std::size_t base = *found;
+    if (!of_jobs.contains(ranking.job)) continue;
+    const std::size_t base = case_in(ranking).value_or(of_jobs.at(ranking.job));
+    for (const std::size_t i : ranking.cases) {
+      if (i != base) pairs.emplace_back(base, i);
+    }
+    if (verdict.ranking_of(base).row_of(base) == nullptr) continue;
     ranking.versus_baseline = base;
-    if (!has_own) std::ranges::copy(ranked_cases(ranking), std::back_inserter(compared));
     for (RankedCase& row : ranking.rows) {
-      if (row.index != base) row.versus = evidence.change(row.index, base, compared);
+      if (row.index != base) row.versus = change_in_job(evidence, verdict, row.index, base);
     }
   }
+  verdict.rivals = rival_changes(evidence, verdict, pairs);
 }
 
 void check_baseline(const std::string& baseline, const std::vector<std::string>& strategies) {
@@ -70,11 +77,25 @@ void check_baseline(const std::string& baseline, const std::vector<std::string>&
     throw absent_baseline(baseline, strategies);
 }
 
-std::string versus_cell(const StrategyVerdict& verdict, std::size_t index) {
+std::string bounded_change(const StepChange& change, bool is_bound, bool is_baseline_bound) {
+  if (is_bound && is_baseline_bound) return "-";
+  return (is_bound ? "<" : is_baseline_bound ? ">" : "") + change_text(change.value);
+}
+
+std::string versus_cell(std::span<const CaseRecord> cases, const StrategyVerdict& verdict,
+                        std::size_t index) {
   const JobRanking& ranking = verdict.ranking_of(index);
   if (index == ranking.versus_baseline) return "baseline";
   const RankedCase* const row = ranking.row_of(index);
-  return row != nullptr && row->versus ? change_text(row->versus->value) : "-";
+  if (row == nullptr || !row->versus) return "-";
+  const std::size_t base = ranking.versus_baseline.value();
+  const auto is_bound = [&](std::size_t i) {
+    return std::ranges::contains(verdict.ranking_of(i).machine_bound, i);
+  };
+  const std::string change = bounded_change(*row->versus, is_bound(index), is_bound(base));
+  const std::string& compressor = cases[base].set.compressor;
+  if (compressor == ranking.compressor) return change;
+  return fmt::format("{} ({})", change, compressor == "none" ? "uncompressed" : compressor);
 }
 
 }  // namespace mergewise

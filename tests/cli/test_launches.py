@@ -4,6 +4,7 @@
 import json
 import math
 import shutil
+import signal
 import statistics
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,35 @@ def test_the_intervals_of_three_launches_are_those_between_them(program: Any, ma
         [math.exp(middle + side * margin) for side in (-1, 0, 1)], rel=1e-4
     )
     assert program.json("rank", tmp_path, "--json") == pooled
+
+
+def test_a_stopped_second_run_leaves_the_finished_one(program: Any, make_config: Any, tmp_path: Path) -> None:
+    out = tmp_path / "out"
+    command = ("run", make_config(strategies=["single", "ddp"]), "--launches", 3, "--out", out)
+    assert program.run(*command).returncode == 0
+    finished = program.run("report", out, "--format", "csv").stdout
+    second = program.start(*command)
+    assert any(line.startswith("launch 2 of") for line in second.stderr)
+    second.send_signal(signal.SIGINT)
+    second.communicate(timeout=120)
+    shown = program.run("report", out, "--format", "csv")
+    assert shown.stdout == finished and "a later run there is not among them" in shown.stderr
+    assert "pool 3 launches" in page_of(out / "launches.json")
+    ranked = program.run("rank", out, "--format", "json")
+    assert ranked.returncode == 2 or json.loads(ranked.stdout)["launches"] == 2
+
+
+def test_a_replaced_launch_is_not_pooled_until_they_are_ranked_again(
+    program: Any, make_config: Any, tmp_path: Path
+) -> None:
+    config, out = make_config(strategies=["single", "ddp"]), tmp_path / "out"
+    launched(program, config, out, 1, 2)
+    pooled = program.run("rank", out, "--format", "csv").stdout
+    launched(program, config, out, 2)
+    assert program.run("report", out, "--format", "csv").stdout == pooled
+    next(out.glob("launch-2/result-*.json")).unlink()
+    refused = program.run("report", out, "--format", "csv")
+    assert refused.returncode == 2 and "is another run than" in refused.stderr
 
 
 def test_launches_that_were_started_one_by_one_are_pooled(program: Any, make_config: Any, tmp_path: Path) -> None:

@@ -111,6 +111,25 @@ def test_a_simulation_predicts_the_named_networks(program: Any, job: Any) -> Non
         assert float(row["efficiency_fraction"]) == pytest.approx(COMPUTE_NS / step, rel=0.01)
 
 
+def test_a_simulation_of_scaling_has_advice_only_for_a_framework(program: Any) -> None:
+    words = ("simulate", "scaling", "--model", "resnet18", "--compressor", "none")
+    succeed(program, *words, "-o", "out")
+    assert [file.name for file in Path("out").iterdir()] == ["result.json"]
+    assert result_of(Path("out"))["advice"]["settings"] == []
+    succeed(program, *words, "--framework", "pytorch", "-o", "asked")
+    assert result_of(Path("asked"))["advice"]["settings"]
+
+
+def test_a_diagnosis_keeps_a_file_that_has_the_name_of_its_own(program: Any, job: Any) -> None:
+    succeed(program, "simulate", job(), "-o", "out")
+    Path("mine").mkdir()
+    for name in ("diagnosed.json", "diagnosed.report.html"):
+        Path("mine", name).write_text("my own")
+    for _ in range(2):
+        succeed(program, "diagnose", "out/result.json", "-o", "mine")
+    assert [file.read_text() for file in Path("mine").glob("*-2*")] == ["my own"] * 2
+
+
 def test_a_network_that_the_machine_cannot_match_states_only_lower_ends(program: Any, make_config: Any) -> None:
     link = {"clusters": [ring(alpha_us=0.01, gbps=100_000)]}
     config = make_config(tensors=[(16 << 20, 0.5)], strategies=["single", "ddp"], ranks=[1, 8], link=link)
@@ -136,6 +155,7 @@ def test_flags_name_networks_as_in_a_simulation(program: Any, job: Any) -> None:
 
 def test_a_baseline_adds_a_change_and_leaves_the_verdict(program: Any, job: Any) -> None:
     screen = succeed(program, "run", job(), "--baseline", "single", "-o", "out")
+    assert "The step of single against each rival" in screen
     assert "vs-single" in screen and "against DDP's default" in screen
     plain, added = (rows_of(program, "report", "out", *flags) for flags in ((), ("--baseline", "single")))
     assert [row["change_fraction"] for row in plain] == [row["change_fraction"] for row in added]

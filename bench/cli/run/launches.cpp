@@ -55,6 +55,7 @@ std::string pooled_table(const PooledLaunches& pooled, bool verbose, const Scree
 void print_pooled(PooledLaunches pooled, const LaunchesOutput& output, const ScreenPaths& paths) {
   const std::string& format = output.format;
   add_versus(pooled.verdict, evidence_of(pooled), output.baseline);
+  if (format == kVerdictFormat) return print_verdict(pooled.verdict);
   if (!output.baseline.empty()) (*pooled.document)["verdict"] = to_json(pooled.verdict);
   if (format != "table") print_notes(pooled.notes);
   if (is_row_format(format)) {
@@ -122,9 +123,16 @@ bool only_cases_failed(const std::filesystem::path& result,
 
 }  // namespace
 
+void print_verdict(const StrategyVerdict& verdict) {
+  fmt::print("{}\n",
+             to_json(verdict).dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
 ExitCode run_launches(int launches, const std::filesystem::path& out, const LaunchesOutput& output,
                       const Launch& launch) {
   const ResultDirectory claimed(out);
+  const bool has_plain_names = claimed.file("launches").stem() == "launches";
+  if (has_plain_names) set_launches_aside(claimed.file("launches"), launches_in(out));
   std::vector<std::filesystem::path> results;
   ExitCode worst = ExitCode::kOk;
   for (int i = 1; i <= launches; ++i) {
@@ -162,9 +170,16 @@ void rank_launches(const std::filesystem::path& directory, const LaunchesOutput&
 
 void print_launches(const std::filesystem::path& file, const LaunchesOutput& output) {
   const Node root = parse_file(file, kDataLimits);
-  const std::vector<std::filesystem::path> results = pooled_results(root);
+  const std::vector<std::filesystem::path> results = own_launches(file, pooled_results(root));
   if (results.size() < 2)
     root.fail("fewer than two launches are listed: run `mergewise rank` again");
+  const auto is_replaced = [](const auto& result) { return result.stem() != "result"; };
+  if (file.stem() == "launches" && std::ranges::any_of(results, is_replaced)) {
+    print_notes(
+        {fmt::format("these are the last launches that were pooled in {}, and a later run "
+                     "there is not among them",
+                     report_argument(file).string())});
+  }
   print_pooled(pool_launches(file.parent_path(), results, false), output, {});
 }
 

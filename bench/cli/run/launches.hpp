@@ -5,6 +5,7 @@
 #pragma once
 
 #include "bench/core/error.hpp"
+#include "bench/result/verdict.hpp"
 
 #include <filesystem>
 #include <functional>
@@ -16,6 +17,11 @@ namespace mergewise {
 /// `first_result` is empty for the first repetition, whose layer times and batches the others keep.
 using Launch = std::function<ExitCode(const std::filesystem::path& directory,
                                       const std::filesystem::path& first_result)>;
+
+/// The format of `report` that prints only the key `verdict`, as this build decides it.
+inline constexpr const char* kVerdictFormat = "verdict";
+
+void print_verdict(const StrategyVerdict& verdict);
 
 struct LaunchesOutput {
   std::string format = "table";  ///< or "json", "csv" or "markdown"

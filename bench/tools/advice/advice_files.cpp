@@ -59,7 +59,10 @@ std::string write_advice_files(const json& advice, const ResultDirectory& direct
     for (const json* candidate : offered_in(setting)) {
       if (candidate->contains("plan_file")) {
         const auto [file, is_new] = plans.insert(plan_path(*candidate, directory.file("result")));
-        if (is_new) write_file(*file, json_text(candidate->at("plan"), 2) + "\n");
+        if (is_new) {
+          keep_foreign_file(*file);
+          write_file(*file, json_text(candidate->at("plan"), 2) + "\n");
+        }
       }
       if (candidate->at("bucket_cap_mb_list").size() <= kMaxPastedCaps) continue;
       lists.push_back({{"setting", setting.at("title")},

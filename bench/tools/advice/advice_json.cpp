@@ -195,10 +195,16 @@ std::string overall_headline(std::span<const SettingAdvice> settings) {
   if (changes == 0)
     count(fmt::format("{} in", no_change_text(is_limited, !unsafe.empty(), UnadvisedGain::kNone)),
           compared - forced - unadvised);
-  count("Only an experimental change, or one that DDP cannot follow, pays in", unadvised);
+  if (changes == 0)
+    count("Only an experimental change, or one that DDP cannot follow, pays in", unadvised);
   if (!savings.empty()) {
     sentences.push_back(fmt::format("It {} {}.", predicted ? "is predicted to save" : "saves",
                                     join(savings, ", and ")));
+  }
+  if (changes > 0 && unadvised > 0) {
+    sentences.push_back(
+        fmt::format("In {}, only an experimental change pays, or one that DDP cannot follow.",
+                    counted(static_cast<std::int64_t>(unadvised), "further job")));
   }
   if (!unsafe.empty()) sentences.push_back(unsafe);
   count("The memory or the numerics need a slower setting in", forced);

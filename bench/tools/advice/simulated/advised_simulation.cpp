@@ -6,6 +6,7 @@
 #include "bench/tools/simulator/in_parallel.hpp"
 #include "bench/tools/simulator/job_fields.hpp"
 #include "bench/tools/simulator/scenario_list.hpp"
+#include "bench/verdict/scaling_tables.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -91,6 +92,12 @@ nlohmann::json advice_of(const Simulation& simulation, std::vector<SimulatedSett
   return document;
 }
 
+// Its networks are those of an experiment, on which nobody is about to train.
+bool is_scaling_study(const Result& result) {
+  return has_scaling_tables(result.cases, result.verdict) &&
+         std::ranges::any_of(result.cases, is_on_named_network);
+}
+
 }  // namespace
 
 Result simulate_and_advise(const Simulation& simulation, int threads) {
@@ -101,6 +108,11 @@ Result simulate_and_advise(const Simulation& simulation, int threads) {
     const auto index = static_cast<std::size_t>(planned.scenario - scenarios.data());
     candidates[index] = candidates_in(planned, simulation);
   });
+  if (!simulation.framework && is_scaling_study(result)) {
+    *result.advice = advice_json({});
+    (*result.advice)["headline"] = "A scaling study has no advice.";
+    return result;
+  }
   *result.advice = advice_of(simulation, settings_of(simulation, scenarios, std::move(candidates)),
                              result, threads);
   return result;

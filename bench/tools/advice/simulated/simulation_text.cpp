@@ -36,6 +36,7 @@ Screen ranking_screen(const Result& result, const ScreenPaths& paths) {
   Screen screen = result.verdict.clusters.empty()
                       ? predicted_run_screen(result.cases, result.verdict)
                       : cluster_screen(result.cases, result.verdict);
+  screen.tables.append_range(rivals_screen_tables(result.cases, result.verdict));
   screen.warnings[Warning::kModeledCompressorCosts] = modeled_costs_sentence(result.cases);
   screen.warnings[Warning::kScaledCosts] = scaled_costs_sentence(result.cases);
   screen.paths = paths;
@@ -44,12 +45,12 @@ Screen ranking_screen(const Result& result, const ScreenPaths& paths) {
 
 }  // namespace
 
-std::string simulation_text(const Result& result, bool all, const ScreenPaths& own_paths) {
+std::string simulation_text(const Result& result, bool all, const ScreenPaths& paths) {
   const bool scales = has_scaling_tables(result.cases, result.verdict);
-  ScreenPaths paths = own_paths;
-  if (const ScreenTable changes = versus_table(result.cases, result.verdict);
-      !changes.groups.empty() && (all || !scales))
-    paths.files.insert(0, "\n" + print_table(changes, output_columns()).text + "\n");
+  std::string ending;
+  for (const ScreenTable& table : rivals_screen_tables(result.cases, result.verdict))
+    ending += "\n" + print_table(table, output_columns()).text;
+  ending += (ending.empty() ? "" : "\n") + paths.files;
   constexpr std::size_t kMaxListedCases = 100;  // more cases are summarized
   const std::vector<CaseRecord>& cases = result.cases;
   // If one reason skips all cases, the error says everything.
@@ -63,14 +64,14 @@ std::string simulation_text(const Result& result, bool all, const ScreenPaths& o
   if (!all && (ranks_clusters || scales || has_step_matrix(cases, result.verdict)))
     return screen_text(ranking_screen(result, paths));
   if (!all && !advice.empty()) {
-    return skipped_scenarios(result) + advice + paths.files;
+    return skipped_scenarios(result) + advice + ending;
   }
   const bool few = cases.size() <= kMaxListedCases;
   const std::string details =
       advice + fit_to_terminal(few ? simulated_ranking(result)
                                    : simulated_summary(result) +
                                          plan_notes(cases, result.verdict.rows) + "\n");
-  if (!ranks_clusters) return details + simulated_scores(result) + paths.files;
+  if (!ranks_clusters) return details + simulated_scores(result) + ending;
   return screen_text(ranking_screen(result, {.files = paths.files}), details);
 }
 
