@@ -16,7 +16,7 @@ from mergewise_report import launches, tracking_commands
 from mergewise_report.asked_figures import with_figures
 from mergewise_report.document import Node, ResultError, read
 from mergewise_report.older_builds.advice import with_advice
-from mergewise_report.outputs import reject_input_as_output, write_atomically
+from mergewise_report.outputs import is_our_page, reject_foreign_file, reject_input_as_output, write_atomically
 from mergewise_report.results import Result
 
 _FORMS = {"csv": "write cases.csv and samples.csv, and the tables of scores and launches", "svg": "write SVG figures", "pdf": "write PDF figures"}
@@ -86,6 +86,7 @@ def main(arguments=None):
         options.results, options.measured = (list(map(launches.file_of, paths)) for paths in (options.results, options.measured))
         if options.output == _BESIDE_THE_RESULT:
             options.output = str(_page_for([Path(path) for path in options.results]))
+            reject_foreign_file(Path(options.output), is_our_page)
         code = _export(options) if options.command == "export" else _html(options)
         if is_short:
             print(f"Report: {options.output}")
@@ -132,7 +133,7 @@ def _add_baseline(command: argparse.ArgumentParser) -> None:
         "--baseline",
         default="",
         metavar="STRATEGY",
-        help="add each case's change against this strategy, and draw the curves of changes against it",
+        help="add a table of this strategy's gain on each rival, and draw the curves of changes against it",
     )
 
 
@@ -151,7 +152,7 @@ def _add_export(commands: argparse._SubParsersAction) -> None:
     for form, what in _FORMS.items():
         export.add_argument(f"--{form}", action="store_true", help=what)
     export.add_argument("--paper", action="store_true",
-                        help="write only the main figures, at a column's width and without captions, and the scaling tables as LaTeX")
+                        help="write only the main figures, at their printed width and without captions, and the tables as LaTeX")
     _add_measured(export)
     _add_baseline(export)
     export.add_argument(

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Says in one line whether the compute and the link of a run were real, simulated or emulated."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import PurePosixPath
 
 from mergewise_report import metrics
@@ -27,9 +27,38 @@ def has_simulated_compressors(result: Result) -> bool:
 
 def line(result: Result) -> str:
     """It ends with the densities that no label shows, which are all that a simulation gets."""
+    return " ".join(filter(None, (_real_parts(result), *_densities(result))))
+
+
+def brief(result: Result) -> str:
+    """Says what was not real, for a caption."""
+    cases = [case for case in result.cases if metrics.is_timed(case)]
+    is_named = any(case.is_on_named_network for case in cases)
+    links = [case.link for case in cases if case.link]
+    rates = _span([link.gbps for link in links if link.gbps], rate)
+    latencies = _span([1e3 * link.a_us for link in links if link.a_us], duration)
+    of_link = f" of {rates}{NBSP}Gbit/s" * bool(rates) + f" and {latencies}" * bool(latencies)
+    measured = {
+        "Simulated layers.": not has_real_compute(result),
+        "Simulated compressors.": has_simulated_compressors(result),
+        "Modeled networks.": is_named,
+        f"Emulated link{of_link}.": not is_named and any(c.link or "link_emulated" in c.flags for c in cases),
+        "Slowed link.": any(case.row.link_slowed_by and not case.link for case in cases),
+        "One host.": any("one_host" in c.flags and not c.link and (c.ranks or 1) > 1 for c in cases) and not is_named,
+        **dict.fromkeys(stand_ins(cases), True),
+        f"Mean of {plural(len(result.launches), 'launch', 'launches')}.": result.launches,
+    }
+    said = ["Simulated."] if result.simulated else [text for text, applies in measured.items() if applies]
+    return " ".join([*said, *["The run is not complete."] * (not result.complete), *_densities(result)])
+
+
+def _span(values: Sequence[float], text_of: Callable[[float], str]) -> str:
+    return " to ".join(dict.fromkeys(map(text_of, (min(values), max(values))))) if values else ""
+
+
+def _densities(result: Result) -> list[str]:
     densities = {case.compressor: case.row.default_density for case in result.cases if case.row.default_density}
-    sentences = [f"{compressor} means density={density:g}." for compressor, density in densities.items()]
-    return " ".join(filter(None, (_real_parts(result), *sentences)))
+    return [f"{compressor} means density={density:g}." for compressor, density in densities.items()]
 
 
 def _simulated_layers(result: Result) -> str:

@@ -22,8 +22,11 @@ class Sentences:
 def of(result: Result, headline: Headline) -> Sentences:
     if not headline.leaders:
         return Sentences()
+    if headline.is_left_open:
+        return Sentences(_lead(result, headline))
     others = " ".join(filter(None, (_weights(result, headline), _for_ddp(result, headline))))
-    return Sentences(_lead(result, headline), others, " ".join(_details(result, headline)), _range(result, headline))
+    details = " ".join(_details(result, headline))
+    return Sentences(_lead(result, headline), others, details, _single_jobs(result, headline))
 
 
 def of_page(result: Result) -> Sentences:
@@ -31,7 +34,7 @@ def of_page(result: Result) -> Sentences:
     found = [headline for headline in result.verdict.headlines if headline.leaders]
     if contested := next((headline for headline in found if headline.outcome != "alone"), None):
         rest = [own for own in found if own is not contested and own.outcome != "alone"]
-        lines = tuple(f"{_lead(result, own)} {_range(result, own)}".rstrip() for own in rest)
+        lines = tuple(f"{said.lead} {said.single_jobs}".rstrip() for said in (of(result, own) for own in rest))
         return replace(of(result, contested), compressed=lines if result.verdict.has_several_jobs else ())
     if result.verdict.has_several_jobs or not found:
         return Sentences()
@@ -42,9 +45,9 @@ def of_page(result: Result) -> Sentences:
 
 def _lead(result: Result, headline: Headline) -> str:
     scope = []
-    if headline.by == "score":
+    if headline.by == "score" and not headline.is_left_open:
         scope.append(f"over {plural(headline.jobs, 'job')}")
-    elif headline.by == "job" and result.verdict.has_several_jobs:
+    elif headline.by == "job" and result.verdict.has_several_jobs and not headline.is_left_open:
         scope.append(f"on {metrics.title_of(replace(result.cases[headline.leaders[0]], compressor='none'), False)}")
     if headline.compressor != "none":
         scope.append(f"with {headline.compressor}")
@@ -54,27 +57,41 @@ def _lead(result: Result, headline: Headline) -> str:
     ranking, _ = _row(result, headline.leaders[0])
     # An earlier build has scored a single job beside a skipped one, against the same compressor.
     against = baseline_name(result, ranking, is_own=headline.by == "score")
-    if headline.change and _baseline(result, ranking).fits:
+    if headline.change and _baseline(result, ranking).fits and not headline.is_left_open:
         text += f": {change_text(headline.change.value)} step time against {against}" + _remark(result, headline.change)
     return text[0].upper() + text[1:] + "."
 
 
+def _single_jobs(result: Result, headline: Headline) -> str:
+    open_jobs = _open_jobs(result, headline)
+    return " ".join(filter(None, (_range(result, headline), open_jobs and f"But {open_jobs}.")))
+
+
 def _range(result: Result, headline: Headline) -> str:
-    scores = [one for one in result.verdict.scores if one.compressor == headline.compressor and one.comm_ratio is None]
-    if headline.by != "score" or not headline.change or not scores:
+    if not (changes := headline.range):
         return ""
-    cases = next((row.cases for row in scores[0].rows if headline.leaders[0] in row.cases), ())
-    changes = {case: change for case in cases if (change := _row(result, case)[1].change)}
-    if len(changes) < 2:
-        return ""
-    values = [change.value for change in changes.values()]
-    text = f"In the single jobs, {_name(result.cases[cases[0]])} is at {change_range(min(values), max(values))}"
-    losses = [(change.value, case) for case, change in changes.items() if change.verdict == "slower"]
-    if not losses:
+    name = _name(result.cases[headline.leaders[0]])
+    text = f"In the single jobs, {name} is at {change_range(changes.least, changes.greatest)}"
+    text += " against DDP's default" * (headline.by == "jobs_led")
+    if changes.worst_loss is None:
         return text + "."
-    number = _row(result, max(losses)[1])[0].job
+    return f"{text}, and it is slower on {_job_name(result, _row(result, changes.worst_loss)[0].job)}."
+
+
+def _job_name(result: Result, number: int) -> str:
     job = next(job for job in jobs.jobs(result) if job.number == number)
-    return f"{text}, and it is slower on {', '.join(filter(None, (job.name, job.detail)))}."
+    return ", ".join(filter(None, (job.name, job.detail)))
+
+
+def _open_jobs(result: Result, headline: Headline) -> str:
+    """Says where machine-bound cases may be faster than the leader, or nothing."""
+    if not headline.machine_bound:
+        return ""
+    names = list(dict.fromkeys(_name(result.cases[index]) for index in headline.machine_bound))
+    numbers = {own.job for own in result.verdict.rankings if not set(own.cases).isdisjoint(headline.machine_bound)}
+    where = f" in {plural(len(numbers), 'job')}" * result.verdict.has_several_jobs
+    slow = listed(names, 4, " and ")
+    return f"it is unclear which strategy is fastest{where}, since this machine was too slow for {slow}"
 
 
 def _details(result: Result, headline: Headline) -> list[str]:
@@ -168,6 +185,8 @@ def _standing(result: Result, headline: Headline) -> str:
     is_fastest = "is predicted to be fastest" if result.simulated else "is fastest"
     if result.cases[row.case].fits and not all(result.cases[other.case].fits for other in ranking.rows):
         is_fastest += " of those that fit"
+    if headline.is_left_open:
+        return _open_jobs(result, headline)
     if headline.outcome == "alone":
         return f"{first} {'is predicted to take' if result.simulated else 'takes'} {duration(row.step_ns, 4)}"
     if headline.outcome == "too_few_samples":
@@ -177,11 +196,7 @@ def _standing(result: Result, headline: Headline) -> str:
             else f"{first} is ahead, on too few samples to call it fastest"
         )
     if headline.by == "jobs_led":
-        wins = sum(
-            job.compressor == headline.compressor and job.outcome == "winner" and job.rows[0].label == row.label
-            for job in result.verdict.rankings
-        )
-        leads = "leads" if wins == headline.jobs_led else "leads or ties"
+        leads = "leads" if headline.jobs_won == headline.jobs_led else "leads or ties"
         return (
             f"{listed(names, 4, ' and ')} {'each lead or tie' if others else leads} in {headline.jobs_led} of "
             f"{plural(headline.jobs, 'job')}{', but the times are noisy' * (headline.outcome == 'inconclusive')}"

@@ -6,12 +6,13 @@ from dataclasses import dataclass, replace
 
 from mergewise_report import metrics
 from mergewise_report.conditions import has_real_compute
+from mergewise_report.jobs import batches
 from mergewise_report.metrics import Row, Section
 from mergewise_report.panels import AXES, Curve, Panel, Point, Quantity
 from mergewise_report.prediction_error import Band, Errors
 from mergewise_report.result_types import DEFAULT_NAME, Case, Result
 from mergewise_report.rows import Estimate
-from mergewise_report.strategy_descriptions import readable, readable_name
+from mergewise_report.strategy_descriptions import baseline_name, readable, readable_name
 
 BOUND = "all-reduce bound"
 _COMPRESSED_BOUND = "message bound"
@@ -24,8 +25,9 @@ _Place = dict[str, Hashable]
 class JobSweep:
     steps: Panel
     changes: Panel | None  # It needs the baseline in every job, and another strategy.
-    efficiency: Panel | None  # Only a sweep of the ranks can have these two.
+    efficiency: Panel | None  # Only a sweep of the ranks can have these three.
     speedup: Panel | None
+    hidden: Panel | None
     name: str  # It is the axis and a number, such as "ranks2".
     workload: Hashable  # Sweeps share it if they differ only in their networks and compressors.
     workload_title: str
@@ -68,13 +70,19 @@ def _sweep(
     case = jobs[-1][1].timed[0].case
     if axis != "ranks" and case.has_stand_ins:
         named = named | {"ranks": case.ranks_text}
-    workload = ", ".join([case.workload.name, *(text for key, text in named.items() if key not in _NETWORK)])
+    batch = "" if axis == "batch" else batches(section.timed[0].case for _, section in jobs)
+    others = (text for key, text in named.items() if key not in (*_NETWORK, "batch"))
+    workload = ", ".join(filter(None, (case.workload.name, batch, *others)))
     title = ", ".join([workload, *[case.compressor] * (case.compressor != "none")])
     network, against = _network(case, axis, named), readable(result.baseline) or DEFAULT_NAME
+    bases = {section.ranking.versus_baseline for _, section in jobs}
+    if base := next((other for other in result.cases if other.index in bases), None):
+        against = baseline_name(base, case.compressor)
+    shares_compressor = case.compressor != "none" and (base is None or base.compressor == case.compressor)
 
     def panel(quantity: Quantity) -> Panel:
         curves = _curves(jobs, quantity, bool(result.baseline), errors)
-        return Panel(title, case.workload.name, axis, quantity, curves, network, against)
+        return Panel(title, case.workload.name, axis, quantity, curves, network, against, shares_compressor)
 
     def if_drawn(quantity: Quantity, least_curves: int) -> Panel | None:
         made = panel(quantity)
@@ -86,6 +94,7 @@ def _sweep(
         changes=if_drawn(Quantity.CHANGE, 2) if has_baseline else None,
         efficiency=if_drawn(Quantity.EFFICIENCY, 1) if axis == "ranks" else None,
         speedup=if_drawn(Quantity.SPEEDUP, 1) if axis == "ranks" else None,
+        hidden=if_drawn(Quantity.HIDDEN, 1) if axis == "ranks" else None,
         name=f"{axis.replace('_', '-')}{number}",
         workload=(workload, case.workload.times, case.workload.times_from if result.simulated else ""),
         workload_title=workload,
@@ -182,6 +191,9 @@ def _series(axis: str, places: Sequence[dict[str, Hashable]], fits_batch: bool) 
 def _estimate(row: Row, section: Section, quantity: Quantity, has_baseline: bool) -> Estimate | None:
     if quantity is Quantity.STEP:
         return Estimate(row.step_ns, *(row.interval or (None, None)))
+    if quantity is Quantity.HIDDEN:
+        facts = row.case.row
+        return Estimate(facts.hidden, facts.hidden_low, facts.hidden_high)
     if quantity is not Quantity.CHANGE:
         return row.case.row.efficiency if quantity is Quantity.EFFICIENCY else row.case.row.speedup
     if has_baseline:
@@ -192,7 +204,7 @@ def _estimate(row: Row, section: Section, quantity: Quantity, has_baseline: bool
 
 
 def _band(y: float, quantity: Quantity, band: Band) -> tuple[float, float] | None:
-    if quantity is Quantity.CHANGE:
+    if quantity in (Quantity.CHANGE, Quantity.HIDDEN):
         return None
     return band.around(y) if quantity is Quantity.STEP else (y * (1 + band.low), y * (1 + band.high))
 
@@ -200,6 +212,8 @@ def _band(y: float, quantity: Quantity, band: Band) -> tuple[float, float] | Non
 def _reference(x: float, section: Section, quantity: Quantity, has_baseline: bool) -> tuple[str, float | None]:
     """Returns the name and the value of the dotted line. The bound's change is against DDP's default."""
     ranking = section.ranking
+    if quantity is Quantity.HIDDEN:
+        return "", None
     if quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP):
         return "ideal", x if quantity is Quantity.SPEEDUP else 1.0
     change = None if has_baseline else ranking.bound_change

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from mergewise_report import headlines, strategy_descriptions, words
-from mergewise_report.jobs import Job
+from mergewise_report.jobs import Job, as_columns
 from mergewise_report.lists import listed
 from mergewise_report.metrics import Row, Section
 from mergewise_report.ranking_view import shade_of
@@ -72,7 +72,7 @@ def matrices(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> l
 def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping[int, str]) -> Matrix:
     own = [
         (job, section)
-        for job in jobs
+        for job in as_columns(jobs)
         for section in job.sections
         if section.ranking.compressor == compressor and section.ranking.rows
     ]
@@ -120,7 +120,7 @@ def _matrix(result: Result, compressor: str, jobs: Sequence[Job], links: Mapping
         words.scope(compressor),
         headlines.baseline_name(result, based) if based else "",
         [*map(_heading, scores), *figures],
-        [(name, len(list(same))) for name, same in groupby(job.name for job, _ in shown)],
+        [(name, len(list(same))) for name, same in groupby(job.heading for job, _ in shown)],
         [(job.detail, links.get(section.ranking.job, "")) for job, section in shown],
         lines if scores or shown else [],
         [

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes output files atomically, and guards against overwriting an input. mergewise_track uses it too."""
+"""Writes files atomically, and guards against overwriting an input or a user's file. mergewise_track uses it too."""
 
 import os
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from mergewise_report.document import ResultError
@@ -13,6 +13,27 @@ def reject_input_as_output(output: str | Path, inputs: Iterable[str]) -> None:
     """Raises ResultError if the output is the same file as one of the inputs, even under another name."""
     if os.path.exists(output) and any(os.path.samefile(path, output) for path in inputs):
         raise ResultError(f"--output {output} is the file to read, expected another")
+
+
+def reject_foreign_file(path: Path, is_ours: Callable[[bytes], bool]) -> None:
+    """Raises ResultError if a file has this name, which the user did not choose, and its content is not ours."""
+    try:
+        is_foreign = path.is_file() and not is_ours(path.read_bytes())
+    except OSError:
+        is_foreign = True
+    if is_foreign:
+        raise ResultError(
+            f"{path}: exists, and is not as Mergewise wrote it; move it, or choose another place with --out"
+        )
+
+
+def is_our_page(content: bytes) -> bool:
+    head, title_end, _ = content.partition(b"</title>")
+    return bool(title_end) and b"Mergewise" in head
+
+
+def is_our_document(content: bytes) -> bool:
+    return b'"mergewise/' in content
 
 
 def write_atomically(path: Path, text: str | bytes) -> None:

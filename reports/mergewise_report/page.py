@@ -14,6 +14,7 @@ from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
+from mergewise_report.rival_tables import rival_tables
 from mergewise_report.scaling_tables import scaling_jobs, scaling_tables
 from mergewise_report.scaling_view import ScalingView, scaling_view
 from mergewise_report.secret_variables import environment_without_secrets
@@ -42,6 +43,7 @@ class Figure:
     renditions: canvas.Drawing  # (wide | narrow, svg)
     legend: list  # (colour, label)
     is_cut: bool  # a bar or a whisker goes on beyond the axis
+    batch: str | None = None  # of its one job, for an export
 
 
 @dataclass
@@ -118,6 +120,8 @@ class RunView:
     option_sweeps: list = field(default_factory=list)
     scaling: ScalingView | None = None
     scaling_tables: list = field(default_factory=list)
+    rival_tables: list = field(default_factory=list)
+    job_sweeps: list = field(default_factory=list)
     largest_job: list = field(default_factory=list)  # (title, Figure); only exported
 
 
@@ -200,6 +204,8 @@ def _run(whole, ident, left, errors, exported=False):
         panels=_panels(curves, result.simulated, ident, exported),
         scaling=scaling_view(result, curves, ident),
         scaling_tables=figures if exported or len(figures) <= MOST_SCALING_TABLES else [],
+        rival_tables=rival_tables(whole),
+        job_sweeps=curves,
         largest_job=_largest_job(result, ident) if exported else [],
         conditions=conditions.line(whole),
         phrases=strategy_descriptions.explained(result, named) if whole.verdict.has_several_jobs or not views else [],
@@ -212,7 +218,8 @@ def _by_saving(advised: dict) -> list[advice.SettingAdvice]:
 
 
 def _headline(result: Result, advised: dict) -> str:
-    if sum(map(len, advised.values())) == 1:
+    is_scaling_study = result.simulated and result.advice and not advised and scaling_jobs(result)
+    if sum(map(len, advised.values())) == 1 or is_scaling_study:
         return ""
     return (result.advice.headline or "There is no advice for these cases.") if result.advice else advice.MISSING
 
@@ -284,7 +291,8 @@ def _largest_job(result, ident):
     figures = [Figure(canvas.Drawing(bars, rows, f"{ident}-breakdown", canvas.WIDE), bars.legend(rows), bars.is_cut(rows))]
     if steps := advice_view.strategy_steps(job, strategy_descriptions.readable_name):
         figures.append(Figure(canvas.Drawing(strategy_steps, steps, f"{ident}-timeline", canvas.WIDE), advised_step.legend(steps), False))
-    return [(metrics.title_of(replace(job.cases[0], compressor="none"), result.simulated), figure) for figure in figures]
+    return [(metrics.title_of(replace(job.cases[0], compressor="none"), result.simulated), replace(figure, batch=jobs.batches(job.cases)))
+            for figure in figures]
 
 
 def _overview(settings, ident, result):
@@ -304,7 +312,7 @@ def _compressors(settings, ident):
         case = rows[0].case
         title = metrics.title_of(replace(case, compressor="none"), False)
         drawing = canvas.Drawing(bars, rows, f"{ident}c{number}-bars", canvas.WIDE)
-        found.append((title, Figure(drawing, bars.legend(rows), bars.is_cut(rows))))
+        found.append((title, Figure(drawing, bars.legend(rows), bars.is_cut(rows), jobs.batches([case]))))
     return found
 
 

@@ -24,6 +24,7 @@ class Quantity(Enum):
     CHANGE = "changes"
     EFFICIENCY = "efficiency"
     SPEEDUP = "speedup"
+    HIDDEN = "hidden"  # the share of the communication
 
 
 @dataclass(frozen=True)
@@ -55,6 +56,7 @@ class Panel:
     curves: tuple[Curve, ...]
     network: str = ""  # It is a second line of the title.
     against: str = ""  # the baseline of the changes
+    shares_compressor: bool = False  # The baseline has the compressor of the curves, which its name does not say.
     least_top: float = 1.0  # Efficiencies that stand side by side share the end of their axis.
 
     @property

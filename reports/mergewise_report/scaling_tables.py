@@ -2,26 +2,17 @@
 """Lays out the tables of a scaling experiment: the efficiencies, and the fastest strategy on the most ranks."""
 
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass
 
 from mergewise_report import jobs, metrics
-from mergewise_report.metrics import Row
-from mergewise_report.results import Result
+from mergewise_report.figure_table import FigureTable
+from mergewise_report.results import Case, Result
 from mergewise_report.rows import Estimate
-from mergewise_report.strategy_descriptions import readable, readable_name
+from mergewise_report.strategy_descriptions import compression_of, readable, readable_name
 from mergewise_report.units import DASH, change_text
+from mergewise_report.verdict import Change, Ranking
 
 _MOST_COLUMNS = 12  # So many fit across a sheet.
-_REMARKS = {"tie": " (tie)", "inconclusive": " (unclear)", "too_few_samples": " (unclear)"}
-
-
-@dataclass(frozen=True)
-class ScalingTable:
-    caption: str
-    groups: list[tuple[list[str], int]]  # Each has the lines of a heading over several columns, and their number.
-    headers: list[list[str]]
-    rows: list[list[str]]
-    text_columns: int = 2
+_REMARKS = {"tie": " (tie)", "inconclusive": " (unclear)", "too_few_samples": " (unclear)", "unranked": " (unclear)"}
 
 
 def scaling_jobs(result: Result) -> list[jobs.Job]:
@@ -33,7 +24,7 @@ def scaling_jobs(result: Result) -> list[jobs.Job]:
     return [job for job in found if is_varied and (job.cases[0].ranks or 1) > 1]
 
 
-def scaling_tables(result: Result) -> list[ScalingTable]:
+def scaling_tables(result: Result) -> list[FigureTable]:
     found = [job for job in scaling_jobs(result) if any(c.row.efficiency or c.row.samples_per_s for c in job.cases)]
     workloads: dict[str, dict[Hashable, list[jobs.Job]]] = {}
     for job in sorted(found, key=lambda job: job.cases[0].ranks or 1):
@@ -44,8 +35,9 @@ def scaling_tables(result: Result) -> list[ScalingTable]:
 
 
 def _workload(job: jobs.Job) -> str:
-    gpu = job.cases[0].accelerator
-    return f"{job.model} on {gpu}" if gpu else job.model
+    case = job.cases[0]
+    name = job.model if job.names_batch else ", ".join(filter(None, (job.model, jobs.batches([case]))))
+    return f"{name} on {case.accelerator}" if case.accelerator else name
 
 
 def _parts(networks: Sequence[list[jobs.Job]]) -> Iterator[Sequence[list[jobs.Job]]]:
@@ -69,7 +61,7 @@ def _throughput(estimate: Estimate | None) -> str:
     return _cell(estimate, digits=int(bool(estimate and (estimate.shown or 0) < 100)))
 
 
-def _figures(workload: str, networks: Sequence[list[jobs.Job]]) -> ScalingTable:
+def _figures(workload: str, networks: Sequence[list[jobs.Job]]) -> FigureTable:
     columns = [job for network in networks for job in network]
     has_efficiency = any(case.row.efficiency for job in columns for case in job.cases)
     lines: dict[tuple[str, str], list[str]] = {}
@@ -83,53 +75,68 @@ def _figures(workload: str, networks: Sequence[list[jobs.Job]]) -> ScalingTable:
     if any(job.cases[0].running_ranks for job in columns):
         headers.append(["", "running", *(str(job.cases[0].running_ranks) for job in columns)])
     said = "".join(cell for cells in lines.values() for cell in cells)
-    return ScalingTable(
-        f"{'Scaling efficiency in %' if has_efficiency else 'Samples per second'} of {workload}."
-        + " A figure after > is a lower bound, because this machine was slower than the network." * (">" in said)
+    return FigureTable(
+        name="efficiency" if has_efficiency else "throughput",
+        caption=f"{'Scaling efficiency in %' if has_efficiency else 'Samples per second'} of {workload}."
+        + " >: a lower bound, since the machine was too slow." * (">" in said)
         + " *: It does not fit into the GPU's memory." * ("*" in said),
-        [(_network(network[0]), len(network)) for network in networks],
-        headers,
-        [[*key, *cells] for key, cells in sorted(lines.items(), key=lambda line: line[0][1] != "none")],
+        groups=[(_network(network[0]), len(network)) for network in networks],
+        headers=headers,
+        rows=[[*key, *cells] for key, cells in sorted(lines.items(), key=lambda line: line[0][1] != "none")],
     )
 
 
-def _leader(section: metrics.Section) -> Row:
-    """Nobody should leave DDP's default for a gain that is not measurable."""
-    is_decided = section.ranking.outcome != "too_few_samples"
-    leading = (row for row in section.timed if is_decided and row.entry and row.entry.leads)
-    return next((row for row in leading if row.case.index == section.ranking.baseline), section.timed[0])
-
-
-def _leaders(found: Sequence[jobs.Job], result: Result, names_workloads: bool) -> ScalingTable:
+def _leaders(found: Sequence[jobs.Job], result: Result, names_workloads: bool) -> FigureTable:
     largest = max((job.cases[0] for job in found), key=lambda case: case.ranks or 1)
     own = [job for job in found if job.cases[0].ranks == largest.ranks]
-    is_ambiguous = len({_network(job)[0] for job in own}) < len({tuple(_network(job)) for job in own})
-    digits = 2 if (largest.ranks or 1) < 10 else 1
+    firsts = [job.cases[0] for job in own]
+    has_latencies = len({(c.cluster, c.latency_us) for c in firsts}) > len({c.cluster for c in firsts})
     rows = []
     for job in own:
-        where = ", ".join([_workload(job)] * names_workloads + _network(job)[: 1 + is_ambiguous])
-        for section in job.sections:
-            if not section.ranking.rows:
-                continue
-            leader = _leader(section)
-            row, change = leader.case.row, leader.entry.change if leader.entry else None
-            ends = row.speedup.interval if row.speedup else None
-            against_default = change_text(change.value) if change else DASH
-            rows.append(
-                [
-                    where,
-                    readable_name(leader.full_name, leader.case) + _REMARKS.get(section.ranking.outcome, ""),
-                    _cell(row.speedup, 1, digits) + (f" ± {(ends[1] - ends[0]) / 2:.{digits}f}" if ends else ""),
-                    _throughput(row.samples_per_s),
-                    "baseline" if leader.case.index == section.ranking.baseline else against_default,
-                    *[change_text(row.versus.value) if row.versus else DASH] * bool(result.baseline),
-                ]
-            )
-    header = ["network", "fastest", "speed-up", "samples/s", "vs. DDP"]
-    return ScalingTable(
-        f"The fastest strategy on {largest.ranks_text}, and the change of its step against DDP's default with the same "
-        "compressor." + " ± spans the 95 % interval." * (not result.simulated),
-        [],
-        [header + [f"vs. {readable(result.baseline)}"] * bool(result.baseline)],
-        rows,
+        network = [_network(job)[0], *metrics.rate_and_latency(job.cases[0])[: 1 + has_latencies]]
+        for ranking in (section.ranking for section in job.sections):
+            if cells := _leader_cells(ranking, result):
+                rows.append([*[_workload(job)] * names_workloads, ", ".join(network), *cells])
+    header = [*["model"] * names_workloads, "network", "fastest", "speed-up"]
+    header += ["95 % interval"] * (not result.simulated) + ["samples/s", "vs. DDP"]
+    of_model = f" of {_workload(own[0])}," * (not names_workloads)
+    return FigureTable(
+        name="fastest",
+        caption=f"The fastest strategy{of_model} on {largest.ranks_text}. “vs. DDP” is its step against DDP's default "
+        "with the same compressor.",
+        headers=[header + [f"vs. {readable(result.baseline)}"] * bool(result.baseline)],
+        rows=rows,
+        text_columns=2 + names_workloads,
     )
+
+
+def _leader_cells(ranking: Ranking, result: Result) -> list[str]:
+    """Without the binary, an older result has no leader, and the first row stands for it."""
+    index = next((row.case for row in ranking.rows), None) if ranking.leader is None else ranking.leader
+    case = next((case for case in result.cases if case.index == index), None)
+    if case is None:
+        return []
+    entry = next((row for row in ranking.rows if row.case == index), None)
+    speedup, digits = case.row.speedup, 2 if (case.ranks or 1) < 10 else 1
+    ends = speedup.interval if speedup else None
+    return [
+        readable_name(case.full_name, case) + _REMARKS.get(ranking.outcome, ""),
+        _cell(speedup, 1, digits),
+        *[f"{ends[0]:.{digits}f} to {ends[1]:.{digits}f}" if ends else DASH] * (not result.simulated),
+        _throughput(case.row.samples_per_s),
+        _against(ranking.baseline, case, entry.change if entry else None, result),
+        *[_against(ranking.versus_baseline, case, entry.versus if entry else None, result)] * bool(result.baseline),
+    ]
+
+
+def _against(index: int | None, case: Case, change: Change | None, result: Result) -> str:
+    """A machine-bound step is too long, which makes the change a bound. It names a baseline's other compressor."""
+    if index == case.index:
+        return "baseline"
+    base = next((other for other in result.cases if other.index == index), None)
+    if base is None or change is None:
+        return DASH
+    bound = {index for ranking in result.verdict.rankings for index in ranking.machine_bound}
+    sign = "<" * (case.index in bound) + ">" * (base.index in bound)
+    other = f" ({compression_of(base)})" * (base.compressor != case.compressor)
+    return DASH if len(sign) > 1 else sign + change_text(change.value) + other

@@ -4,7 +4,6 @@
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 
-from mergewise_report import strategy_styles
 from mergewise_report.figures import canvas, sweep_panels
 from mergewise_report.job_sweeps import JobSweep
 from mergewise_report.panels import Panel, Quantity
@@ -77,7 +76,7 @@ def _grid(sweeps: Sequence[JobSweep], ident: str, number: int, simulated: bool) 
             canvas.HALF if columns == 2 else canvas.NARROW,
         )
         rows.setdefault(sweep.compressor if len(drawn) > 1 else "", []).append(drawing)
-    marks = strategy_styles.of({curve.name: curve.strategy for panel in panels for curve in panel.curves})
+    marks = sweep_panels.marks_of(curve for panel in panels for curve in panel.curves)
     boxes = [(box, f"s{marks[name] % canvas.SERIES}", name) for box, name in enumerate(extras)]
     return Grid(
         f"{ident}e{number}",

@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import groupby, zip_longest
 
 from mergewise_report import strategy_descriptions, words
-from mergewise_report.jobs import Job
+from mergewise_report.jobs import Job, as_columns
 from mergewise_report.matrix_view import MAX_JOBS, Cell, Line, Matrix, job_cell, line_tag, options_notes
 from mergewise_report.metrics import Row, Section
 from mergewise_report.results import Result
@@ -25,7 +25,7 @@ def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -
     `links` is as for matrices().
     """
     models = {job.name for job in jobs if any(row.case.row.hidden is not None for row in job.timed)}
-    columns = _columns(jobs)
+    columns = _columns(as_columns(jobs))
     predicts_a_run = len(columns) == len(models) and all(case.cluster == _LINK_OF_A_RUN for case in result.cases)
     if len(models) < 2 or len(columns) > MAX_JOBS or (result.simulated and not predicts_a_run):
         return None
@@ -44,7 +44,7 @@ def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -
         title="Step time, and hidden share of the communication",
         against="",
         scores=[],
-        models=[(name, len(list(same))) for name, same in groupby(job.name for job in firsts)],
+        models=[(name, len(list(same))) for name, same in groupby(job.heading for job in firsts)],
         columns=[(job.asked, links.get(job.number, "")) for job in firsts],
         lines=lines,
         notes=["Compression counts as compute, so a slow step can hide 100 %."] * (compressors != ["none"])
@@ -58,9 +58,9 @@ def _columns(jobs: Sequence[Job]) -> list[_Column]:
     columns: dict[tuple[str, str, int], _Column] = {}
     for job in jobs:
         for section in job.sections:
-            key = job.name, job.asked, section.ranking.compressor
+            key = job.heading, job.asked, section.ranking.compressor
             namesakes[key] += 1
-            columns.setdefault((job.name, job.asked, namesakes[key]), []).append((job, section))
+            columns.setdefault((job.heading, job.asked, namesakes[key]), []).append((job, section))
     return list(columns.values())
 
 

@@ -42,6 +42,11 @@ def verdict_from(stored: Node, cases: Sequence[Case], simulated: bool) -> Verdic
     for headline in node["headlines"].items():
         named = [*headline["leaders"].items(), *map(headline.get, ("for_ddp", "for_clipping", "for_fp32"))]
         _check_indices(named, set().union(*with_row), "a ranked case")
+        _check_indices(headline.get("machine_bound").items(), range(len(cases)), "a case")
+        if not headline.get("range").is_null():
+            _check_indices([headline["range"]["worst_loss"]], set().union(*with_row), "a ranked case")
+    for rival in node.get("rivals").items():
+        _check_indices([rival["own"], rival["rival"]], range(len(cases)), "a case")
     for cluster in node.get("clusters").items():
         _check_cluster(cluster, len(cases), timed)
     return verdict
@@ -114,7 +119,9 @@ def _ranked_cases(ranking: Node, count: int, timed: set[int]) -> set[int]:
     if len(ranked) < len(rows):
         ranking["rows"].fail(f"has a case twice, expected each once; {_REMEDY}")
     _check_indices([ranking["baseline"], *(row["same_plan_as"] for row in rows)], ranked, "a ranked case")
-    _check_indices([ranking["job_baseline"]], timed, "a ranked case")
+    _check_indices([ranking["job_baseline"], ranking.get("versus_baseline")], timed, "a ranked case")
+    own = [ranking.get("leader"), *ranking.get("machine_bound").items()]
+    _check_indices(own, timed.intersection(cases.value), "a timed case of this ranking")
     return ranked
 
 

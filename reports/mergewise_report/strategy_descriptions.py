@@ -2,6 +2,7 @@
 """Describes each bucketing strategy in one phrase, for the legends and rankings of a report."""
 
 from collections.abc import Collection
+from dataclasses import replace
 
 from mergewise_report.results import Case, Result
 
@@ -9,6 +10,7 @@ _PUBLISHED = {"wfbp": "WFBP", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergeco
 _READABLE = _PUBLISHED | {
     "single": "one bucket",
     "ddp": "DDP",
+    "tuned": "DDP (tuned)",
     "horovod": "Horovod",
     "bytescheduler": "ByteScheduler",
     "deferred_gather": "deferred gather",
@@ -67,6 +69,25 @@ def readable(name: str) -> str:
 
 def readable_name(name: str, case: Case) -> str:
     return name if case.row.replaces_built_in else readable(name)
+
+
+def baseline_name(case: Case, compressor: str) -> str:
+    """Names the case that --baseline took for cases with `compressor`, with its own if that is another."""
+    name = readable_name(case.name, case)
+    return name if case.compressor == compressor else f"{name} {compression_of(case)}"
+
+
+def compression_of(case: Case) -> str:
+    return "without compression" if case.compressor == "none" else f"with {case.compressor}"
+
+
+def with_readable_names(result: Result) -> Result:
+    """Returns the result with the labels that a paper would print."""
+
+    def renamed(case: Case) -> Case:
+        return replace(case, row=replace(case.row, label=readable_name(case.row.label, case)))
+
+    return replace(result, cases=tuple(map(renamed, result.cases)))
 
 
 def of_case(case: Case, result: Result) -> str:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Assigns each strategy a colour and a marker, which are the same in all reports."""
+"""Assigns each strategy a colour and a marker. Those of a built-in one are the same in all reports."""
 
-import zlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from itertools import count
 
 from mergewise_report.figures.canvas import SERIES
 
@@ -31,11 +31,19 @@ KNOWN = (
 )
 # In the order of KNOWN. Each can be filled, half filled and hollow.
 _MARKERS = "vsohD<>^*Xp8dHP"
+# A user's strategies take the first of these that their figure lacks. Their colours and markers are far from those of
+# the papers' strategies, so that one strategy keeps its look from figure to figure.
+_SPARE = (14, 12, 9, 13, 11, 8)
 
 
 def marker(index: int) -> str:
     """Takes a colour index. A marker tells the strategies apart in a print without colours."""
     return _MARKERS[index % len(_MARKERS)]
+
+
+def least_size(shape: str) -> float:
+    """A small cross or star looks like a diamond."""
+    return 7 if shape in ("P", "X", "*") else 0
 
 
 def of(strategies: Mapping[str, str]) -> dict[str, int]:
@@ -47,10 +55,18 @@ def of(strategies: Mapping[str, str]) -> dict[str, int]:
     variants: dict[str, list[str]] = {}
     for name in sorted(strategies):
         variants.setdefault(strategies[name], []).append(name)
+    colours = {strategy: KNOWN.index(strategy) for strategy in variants if strategy in KNOWN}
+    for strategy in sorted(variants.keys() - colours.keys()):
+        taken = {colour + SERIES * index for own, colour in colours.items() for index in range(len(variants[own]))}
+        colours[strategy] = _spare(taken)
     return {
-        name: _colour(strategy) + SERIES * index for strategy, own in variants.items() for index, name in enumerate(own)
+        name: colours[strategy] + SERIES * index for strategy, own in variants.items() for index, name in enumerate(own)
     }
 
 
-def _colour(strategy: str) -> int:
-    return KNOWN.index(strategy) if strategy in KNOWN else zlib.crc32(strategy.encode()) % SERIES
+def _spare(taken: Collection[int]) -> int:
+    """Returns an index with a new colour and a new marker, or else with a new colour, or else with new dashes."""
+    free = [index for index in (*_SPARE, *range(SERIES)) if index not in taken]
+    markers = set(map(marker, taken))
+    dashed = (index for index in count(SERIES) if index not in taken)
+    return next((index for index in free if marker(index) not in markers), free[0] if free else next(dashed))

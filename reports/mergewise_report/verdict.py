@@ -62,7 +62,7 @@ class RankedCase:
     case: int
     label: Name  # It identifies the strategy across jobs, and is not to be parsed.
     place: int  # It counts from 1, and ties share it.
-    leads: bool  # The case is not measurably slower than the fastest.
+    leads: bool  # No other case is measurably faster.
     same_plan_as: int | None
     needs: Needs
     step_ns: float  # It is pooled if there are several launches, unlike the case's summary.
@@ -72,6 +72,7 @@ class RankedCase:
     job_change: Change | None = None  # against Ranking.job_baseline, if that is another case
     causes: tuple[GainCause, ...] = ()  # of a measurable gain over Ranking.baseline, the largest first
     noisy: bool = False  # It leads only because its comparison with the fastest is inconclusive.
+    versus: Change | None = None  # against Ranking.versus_baseline
 
     @property
     def plan(self) -> int:
@@ -92,6 +93,9 @@ class Ranking:
     bound_ns: float | None
     bound_change: float | None
     rows: tuple[RankedCase, ...]  # The fastest comes first, and those that exceed the memory come last.
+    leader: int | None = None  # A table names it as the fastest. Older results have none.
+    machine_bound: tuple[int, ...] = ()  # Their steps are too long. Only one that beats all other cases has a row.
+    versus_baseline: int | None = None  # the case of the strategy that --baseline names
 
     def change_in_job(self, row: RankedCase) -> Change | None:
         """Returns the change against the one baseline of all compressors of the job."""
@@ -128,6 +132,15 @@ class Score:
 
 
 @dataclass(frozen=True)
+class ChangeRange:
+    """The changes of a strategy in the single jobs."""
+
+    least: Fraction
+    greatest: Fraction
+    worst_loss: int | None  # the case, if any is clearly slower
+
+
+@dataclass(frozen=True)
 class Headline:
     compressor: Name
     outcome: Outcome
@@ -142,6 +155,29 @@ class Headline:
     for_clipping_change: Change | None = None
     for_fp32: int | None = None  # It is the fastest case without 16-bit weights, if the first leader has them.
     for_fp32_change: Change | None = None
+    jobs_won: int | None = None  # Among `jobs_led`, the first leader has no equal in so many.
+    range: ChangeRange | None = None  # of the first leader
+    machine_bound: tuple[int, ...] = ()  # They may be faster than the leaders of their jobs.
+
+    @property
+    def is_left_open(self) -> bool:
+        """Whether the machine-bound cases leave nothing that it could claim."""
+        return bool(self.machine_bound) and self.outcome == "inconclusive" and not self.jobs_led
+
+
+@dataclass(frozen=True)
+class RivalChange:
+    """The step of the strategy that --baseline names against one rival, in the jobs that have both."""
+
+    own: int
+    rival: int
+    jobs: int
+    faster_jobs: int
+    slower_jobs: int
+    bound_jobs: int  # They have a machine-bound step, and the next two leave them out.
+    mean: Change | None
+    range: ChangeRange | None
+    distrusted: bool
 
 
 @dataclass(frozen=True)
@@ -194,6 +230,7 @@ class Verdict:
     headlines: tuple[Headline, ...]
     clusters: tuple[ClusterRanking, ...] = ()
     skipped_jobs: tuple[int, ...] = ()  # They cannot reach their ratios.
+    rivals: tuple[RivalChange, ...] = ()  # No file stores them.
 
     @cached_property
     def has_several_jobs(self) -> bool:

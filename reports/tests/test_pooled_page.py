@@ -76,7 +76,7 @@ def test_every_bar_has_the_same_compute_although_the_launches_differ(directory):
 def test_a_paper_gets_one_figure_of_the_pooled_steps(directory, capsys):
     assert cli.main(["export", str(directory), "--paper", "--svg"]) == 0
     (figure,) = (directory / "export").iterdir()
-    assert "87.30" in figure.read_text() and "pool 3 launches" in capsys.readouterr().out
+    assert "87.30" in figure.read_text() and "Mean of 3 launches" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

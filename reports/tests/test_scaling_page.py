@@ -59,8 +59,20 @@ def test_one_rank_begins_the_curve_of_each_network(measured):
 
 def test_jobs_stay_apart_by_their_latency(measured):
     titles = [plain(job.title) for job in jobs.jobs(measured)]
-    assert len(set(titles)) == 5 and titles[-1].endswith("modeled lan, 100 µs, 16 ranks (1 running)")
+    assert len(set(titles)) == 5 and titles[-1].endswith("modeled lan, 1 Gbit/s, 100 µs, 16 ranks (1 running)")
     assert len(page.run_view(measured, "r1").groups) == 5
+
+
+def test_a_wide_table_begins_with_the_most_ranks(read):
+    cases = [
+        case(name, ms, 1, ranks=ranks, cluster=network, gbps=gbps)
+        for ranks in (4, 16, 64)
+        for network, gbps in (("slow", 1), ("lan", 10), ("fast", 100))
+        for name, ms in (("ddp", 100), ("wfbp", 90))
+    ]
+    ((matrix, _),) = page.run_view(read(document_of(*cases)), "r1").matrices
+    assert [(plain(name), count) for name, count in matrix.models] == [(f"resnet50, {n} ranks", 3) for n in (64, 16, 4)]
+    assert plain(matrix.columns[0][0]) == "slow, 1 Gbit/s"
 
 
 def test_the_page_opens_with_the_efficiency_and_says_what_ran(measured, monkeypatch):
@@ -77,9 +89,12 @@ def test_a_paper_gets_the_figures_of_an_evaluation_and_each_caption_says_what_ra
     assert {figure.drawing.ident for figure in figures} == {
         *(f"r1-ranks{number}-{kind}" for number in (1, 2) for kind in ("speedup", "efficiency", "changes")),
         *(f"r1-latency{number}-{kind}" for number in (1, 2) for kind in ("steps", "changes")),
+        *(f"r1-grid-{kind}" for kind in ("speedup", "efficiency", "changes", "hidden")),
         "r1-breakdown",
     }
-    assert all("1 process stood for 4 and 16 ranks" in f.caption and "modeled lan" in f.title for f in figures)
+    assert all("1 process stood for 4 and 16 ranks" in f.caption and "batch " in f.caption for f in figures)
+    assert all("modeled lan" in f.title for f in figures if "grid" not in f.drawing.ident)
+    assert max(len(f.caption) for f in figures) < 400
     assert all("ranks (1 running)" in f.title for f in figures if "latency" in f.drawing.ident)
     assert plain(figures[-1].title).endswith("16 ranks (1 running) at 1 Gbit/s and 100 µs")
 
@@ -160,10 +175,27 @@ def test_an_export_has_the_changes_against_the_baseline(simulated, tmp_path, cap
     )
     assert "step against WFBP" in next(tmp_path.glob("r1-ranks1-changes*")).read_text()
     assert ">ideal<" in next(tmp_path.glob("r1-ranks1-speedup*")).read_text()
-    assert "vs. WFBP" in (tmp_path / "scaling.tex").read_text()
+    latex = (tmp_path / "scaling.tex").read_text()
+    assert "vs. WFBP" in latex and "Step time of WFBP" in latex and "\\label{tab:rivals-1}" in latex
+    assert all("batch 64" in table for table in latex.split("\\begin{table*}")[1:])
     for command in ("html", "export"):
         assert cli.main([command, str(simulated), "--baseline", "dear", "-o", str(tmp_path / "absent")]) == 2
         assert "no case has that strategy" in capsys.readouterr().err and not (tmp_path / "absent").exists()
+
+
+@pytest.mark.gated
+@pytest.mark.parametrize("name", ["scaling.tex", "cases.csv", "report.html"])
+def test_a_file_that_is_not_ours_is_never_replaced(simulated, tmp_path, capsys, undrawn, name):
+    result, file = str(shutil.copy(simulated, tmp_path)), tmp_path / name
+    words = (
+        [result]
+        if name == "report.html"
+        else ["export", result, "--paper", "--csv", "--baseline=ddp", "-o", str(tmp_path)]
+    )
+    assert cli.main(words) == cli.main(words) == 0
+    own = file.read_text() + "% edited" if name == "scaling.tex" else "my own"
+    file.write_text(own)
+    assert cli.main(words) == 2 and name in capsys.readouterr().err and file.read_text() == own
 
 
 @pytest.mark.gated

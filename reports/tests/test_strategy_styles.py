@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a strategy has the same colour in all reports."""
 
+import random
+
 import sample_simulation
 from mergewise_report import strategy_styles
 from mergewise_report.figures import canvas
@@ -24,3 +26,15 @@ def test_variants_share_a_hue():
 def test_no_two_known_strategies_look_alike():
     colours = strategy_styles.of({name: name for name in strategy_styles.KNOWN}).values()
     assert len(set(map(canvas.series, colours))) == len(strategy_styles.KNOWN)
+
+
+def test_a_users_strategies_differ_from_all_others_of_their_figure():
+    draws = random.Random(1)
+    for count in range(len(strategy_styles.KNOWN) + 1):
+        names = [*draws.sample(strategy_styles.KNOWN, count), "Ours", "ours_v2"]
+        marks = list(map(strategy_styles.of({name: name for name in names}).get, names))
+        assert len(set(marks)) == len(names)
+        if len(names) <= 10:
+            others = set(map(strategy_styles.marker, marks[:-2]))
+            assert len(set(map(canvas.series, marks))) == len(names)
+            assert len(set(map(strategy_styles.marker, marks[-2:])) - others) == 2

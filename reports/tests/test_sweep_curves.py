@@ -33,12 +33,13 @@ def test_a_value_that_differs_between_jobs_has_a_named_curve_for_each_strategy(r
     result = read(swept(axis))
     (sweep,) = job_sweeps(result)
     assert {curve.name: [(point.x, round(point.y, 6)) for point in curve.points] for curve in sweep.changes.curves} == {
-        "tuned": [(2, -0.2), (4, -0.4)],
+        "DDP (tuned)": [(2, -0.2), (4, -0.4)],
         "DDP's default": [(2, 0), (4, 0)],
         "all-reduce bound": [(2, -0.6), (4, -0.6)],
     }
     drawn = {text.get_text() for text in sweep_panels.draw(sweep.changes, canvas.HALF).axes[0].texts}
-    assert drawn >= {"tuned", "DDP's default", "all-reduce bound", "resnet50"}
+    assert drawn >= {"DDP (tuned)", "DDP's default", "all-reduce bound"}
+    assert sweep.changes.title in drawn and sweep.changes.title.startswith("resnet50, batch ") == (axis != "batch")
     assert f"The strategies by {axis}" in undrawn(swept(axis))
     for_paper = standalone_figures(page.run_view(result, "r1"), True)
     kinds = {figure.drawing.ident.rpartition("-")[2] for figure in for_paper}

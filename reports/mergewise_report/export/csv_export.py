@@ -97,6 +97,7 @@ _VERDICT_COLUMNS = (
     "hidden_high_fraction",
     "running_ranks",
     *(column for columns in ESTIMATE_COLUMNS.values() for column in columns),
+    "versus_case",
 )
 _SCORE_COLUMNS = (
     "file",
@@ -217,6 +218,7 @@ def _ranked(verdict: Verdict) -> dict[int, Row]:
                 "step_high_ns": row.high_ns,
                 "baseline_case": ranking.baseline,
                 "job_baseline_case": ranking.job_baseline,
+                "versus_case": ranking.versus_baseline,
                 **_take(row, "place", "leads", "same_plan_as", "step_ns"),
                 **_change(row.change, row.case == ranking.baseline),
                 **{f"job_{column}": value for column, value in in_job.items()},

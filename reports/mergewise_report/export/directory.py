@@ -1,24 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 """Chooses the file names of an export, and writes its tables and figures into one directory."""
 
+import codecs
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from mergewise_report import metrics, untimed
 from mergewise_report.document import ResultError
 from mergewise_report.export import csv_export
 from mergewise_report.export.figure_export import render_file
-from mergewise_report.export.latex_export import latex_tables
+from mergewise_report.export.latex_export import is_unedited, latex_tables
 from mergewise_report.export.standalone_figures import StandaloneFigure, cautions, standalone_figures
-from mergewise_report.outputs import reject_input_as_output, write_atomically
+from mergewise_report.outputs import reject_foreign_file, reject_input_as_output, write_atomically
 from mergewise_report.page import run_view
 from mergewise_report.prediction_error import Errors
 from mergewise_report.results import Result
 from mergewise_report.scaling_tables import scaling_jobs
+from mergewise_report.strategy_descriptions import with_readable_names
 
 _MAX_TITLE_LENGTH = 60
+# The names of figures are peculiar, so it is enough that our library drew them.
+_IS_OURS: dict[str, Callable[[bytes], bool]] = {
+    ".csv": lambda content: content.removeprefix(codecs.BOM_UTF8).startswith(b"file,run,"),
+    ".tex": lambda content: is_unedited(content.decode(errors="replace")),
+    ".svg": lambda content: b"Matplotlib" in content,
+    ".pdf": lambda content: b"Matplotlib" in content,
+}
 
 
 def write(
@@ -29,13 +38,15 @@ def write(
     errors: Errors | None = None,
     paper: bool = False,
 ) -> list[str]:
-    """Writes the files and returns their names. Nothing is written if one of them would overwrite an input."""
+    """Writes the files and returns their names. Nothing is written if one would overwrite a file that is not ours."""
     tables = csv_export.files(results) if "csv" in forms else {}
     has_figures = set(forms) != {"csv"}
-    runs = [run_view(result, f"r{index}", errors) for index, result in enumerate(results, 1) if has_figures]
+    shown = map(with_readable_names, results) if paper else results
+    runs = [run_view(result, f"r{index}", errors) for index, result in enumerate(shown, 1) if has_figures]
     drawn = [standalone_figures(run, paper) for run in runs]
-    if paper and (scaling := [(table, cautions(run)) for run in runs for table in run.scaling_tables]):
-        tables["scaling.tex"] = lambda _: latex_tables(scaling)
+    if paper and (latex := [(table, cautions(run)) for run in runs for table in run.scaling_tables + run.rival_tables]):
+        has_scaling = any(run.scaling_tables for run in runs)
+        tables["scaling.tex" if has_scaling else "rivals.tex"] = lambda _: latex_tables(latex)
     figures = {
         f"{_stem(standalone)}.{form}": standalone
         for form in forms
@@ -48,6 +59,7 @@ def write(
     _make(directory)
     for name in names:
         reject_input_as_output(directory / name, inputs)
+        reject_foreign_file(directory / name, _IS_OURS[Path(name).suffix])
     for name, make_text in tables.items():
         write_atomically(directory / name, make_text(results))
     for name, standalone in figures.items():

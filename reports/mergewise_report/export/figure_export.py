@@ -18,7 +18,8 @@ from mergewise_report.export.standalone_figures import StandaloneFigure
 from mergewise_report.figures import canvas, footer
 
 _UNDATED = {"svg": {"Date": None}, "pdf": {"CreationDate": None}}
-_COLUMN_INCHES = 3.25  # The columns of ICML, ACM, USENIX and IEEE are at least this wide.
+# The inches of one and two columns, which ICML, ACM, USENIX and IEEE all have. Both sizes give the same letters.
+_IN_A_PAPER = {1: (3.25, canvas.NARROW), 2: (6.75, canvas.Size(704))}
 _TRUETYPE = 42  # Publishers refuse matplotlib's default, fonts of Type 3.
 
 
@@ -40,18 +41,19 @@ def render_file(standalone: StandaloneFigure, form: str, paper: bool = False) ->
     ):
         warnings.filterwarnings("always", message="Glyph .* missing")
         drawing = standalone.drawing
-        figure = drawing.module.draw(drawing.data, canvas.NARROW if paper else drawing.wide)
+        inches, size = _IN_A_PAPER[standalone.text_columns]
+        figure = drawing.module.draw(drawing.data, size if paper else drawing.wide)
         footer.legend(figure, standalone.legend)
-        footer.notes(figure, [] if paper else [standalone.caption])
-        bounds = _shrunk_to_a_column(figure) if paper else _bounds(figure)
+        footer.notes(figure, [standalone.subject if paper else standalone.caption])
+        bounds = _shrunk(figure, inches) if paper else _bounds(figure)
         figure.savefig(content, format=form, metadata=_UNDATED[form], facecolor="white", bbox_inches=bounds)
     return content.getvalue(), form == "pdf" and any(str(one.message).startswith("Glyph") for one in caught)
 
 
-def _shrunk_to_a_column(figure: Figure) -> Bbox:
+def _shrunk(figure: Figure, inches: float) -> Bbox:
     """Scales the figure with its text and lines, and returns its new bounds."""
     bounds = _bounds(figure).padded(-0.07)
-    scale = _COLUMN_INCHES / bounds.width
+    scale = inches / bounds.width
     width, height = figure.get_size_inches()
     figure.set_size_inches(width * scale, height * scale)
     for artist in set(figure.findobj()):

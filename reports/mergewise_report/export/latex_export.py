@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Formats the scaling tables as LaTeX, which needs only the packages booktabs and graphicx."""
+"""Formats tables as LaTeX, which needs only the packages booktabs and graphicx."""
 
 import re
+import zlib
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from mergewise_report.scaling_tables import ScalingTable
+from mergewise_report.figure_table import FigureTable
 
+_PACKAGES = "% Needs \\usepackage{booktabs,graphicx}."
 _COMMANDS = {
     **{character: "\\" + character for character in "#$%&_{}"},
     # These two would begin an argument of the line break before them.
@@ -22,6 +25,8 @@ _COMMANDS = {
     "\u00a0": "~",
     "−": "$-$",
     "–": r"\textendash{}",
+    "“": "``",
+    "”": "''",
     "±": r"$\pm$",
     "×": r"$\times$",
     "µ": r"$\mu$",
@@ -39,19 +44,36 @@ def latex_text(text: str) -> str:
             return " "
         return character if " " <= character <= "~" or _LATIN_LETTER.match(character) else f"(U+{ord(character):04X})"
 
-    return re.sub(r"-(?=-)|'(?=')", r"\g<0>{}", "".join(map(written, text)))  # Pairs would become ligatures.
+    pairs = zip(text, text[1:] + " ", strict=False)  # A pair of these would become a ligature.
+    return "".join(written(own) + "{}" * (own == following and own in "-'") for own, following in pairs)
 
 
-def latex_tables(tables: Iterable[tuple[ScalingTable, str]]) -> str:
-    """Each table comes with the remarks that its caption must have."""
-    return "% Needs \\usepackage{booktabs,graphicx}.\n" + "\n".join(_table(*entry) for entry in tables)
+def latex_tables(tables: Iterable[tuple[FigureTable, str]]) -> str:
+    """Each table comes with the remarks that its caption must have. Its label is its name and a number from 1."""
+    counts: Counter[str] = Counter()
+    parts = []
+    for table, remarks in tables:
+        counts[table.name] += 1
+        parts.append(_table(table, remarks, f"{table.name}-{counts[table.name]}"))
+    body = "\n".join(parts)
+    return _heading(body) + body
+
+
+def is_unedited(text: str) -> bool:
+    """Whether the text is still as an export wrote it. Earlier builds wrote no checksum."""
+    heading, _, body = text.partition("\n")
+    return f"{heading}\n" in (_heading(body), f"{_PACKAGES}\n")
+
+
+def _heading(body: str) -> str:
+    return f"{_PACKAGES} Mergewise replaces this file unless you edit it ({zlib.crc32(body.encode()):08x}).\n"
 
 
 def _line(cells: Sequence[str]) -> str:
     return " & ".join(cells) + r" \\"
 
 
-def _table(table: ScalingTable, remarks: str) -> str:
+def _table(table: FigureTable, remarks: str, label: str) -> str:
     count, first = len(table.headers[0]), table.text_columns
     headings = [
         _line([""] * first + [rf"\multicolumn{{{span}}}{{c}}{{{latex_text(own[line])}}}" for own, span in table.groups])
@@ -64,7 +86,7 @@ def _table(table: ScalingTable, remarks: str) -> str:
     lines = [
         r"\begin{table*}",
         r"\centering\small",
-        rf"\caption{{{latex_text(f'{table.caption} {remarks}'.strip())}}}\smallskip",
+        rf"\caption{{{latex_text(f'{table.caption} {remarks}'.strip())}}}\label{{tab:{label}}}\smallskip",
         r"\resizebox{\ifdim\width>\linewidth\linewidth\else\width\fi}{!}{%",
         rf"\begin{{tabular}}{{{'l' * table.text_columns}{'r' * (count - table.text_columns)}}}",
         r"\toprule",

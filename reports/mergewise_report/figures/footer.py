@@ -23,7 +23,7 @@ def notes(figure: Figure, texts: Sequence[str]) -> None:
     lines = [line for text in texts for line in textwrap.wrap(text, int(figure.bbox.width / _LETTER))]
     if not lines:
         return
-    ax = _strip(figure, len(lines))
+    ax = strip(figure, len(lines))
     for index, line in enumerate(lines):
         ax.text(2, index, line, size=11, va="center", color=canvas.ink("muted"))
 
@@ -32,21 +32,26 @@ def legend(figure: Figure, entries: Sequence[tuple[str, str]]) -> None:
     """Adds a swatch and a label for each (colour, label), on as many lines as needed."""
     if not entries:
         return
-    places: list[tuple[float, int]] = []
-    x, line = 2.0, 0
-    for _, label in entries:
-        width = 30 + _LETTER * len(label)
-        if places and x + width > figure.bbox.width:
-            x, line = 2.0, line + 1
-        places.append((x, line))
-        x += width
-    ax = _strip(figure, line + 1)
+    places = in_lines(figure, [30 + _LETTER * len(label) for _, label in entries])
+    ax = strip(figure, places[-1][1] + 1)
     for (x, line), (colour, label) in zip(places, entries, strict=True):
         canvas.boxes(ax, [(x, x + 14, line - 0.36, line + 0.3)], colour)
         ax.text(x + 19, line, label, size=11, va="center", color=canvas.ink("ink"))
 
 
-def _strip(figure: Figure, lines: int) -> Axes:
+def in_lines(figure: Figure, widths: Sequence[float]) -> list[tuple[float, int]]:
+    """Returns the x and the line of each entry of a legend."""
+    places: list[tuple[float, int]] = []
+    x, line = 2.0, 0
+    for width in widths:
+        if places and x + width > figure.bbox.width:
+            x, line = 2.0, line + 1
+        places.append((x, line))
+        x += width
+    return places
+
+
+def strip(figure: Figure, lines: int) -> Axes:
     """Appends axes at the bottom of the figure. Their x unit is a pixel, and their y unit is a line of text."""
     width, old = figure.bbox.size
     added = _LINE * (lines + 0.5)

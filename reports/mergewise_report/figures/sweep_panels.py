@@ -3,7 +3,7 @@
 
 import math
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
@@ -20,13 +20,14 @@ from mergewise_report.units import axis_percent, change_text, duration, join_wor
 _TOP, _BOTTOM, _LEFT, _LABEL, _REACH, _TITLE = 28, 44, 46, 13, 28, 15
 _LETTER = 6.6  # This is the width of a character at 11 px.
 _MAX_CURVES, _MAX_TITLE_LINES = 20, 3
-_DASHES = ("-", (0, (6, 2)), (0, (2, 1.5)), (0, (7, 2, 1.5, 2)))
+_Dashes = str | tuple[float, tuple[float, ...]]
+_DASHES: tuple[_Dashes, ...] = ("-", (0, (6, 2)), (0, (2, 1.5)), (0, (7, 2, 1.5, 2)))
 _LOGARITHMIC = (Quantity.STEP, Quantity.CHANGE)  # Their axes may be.
 _WIDE_RATIOS = (0.01, 0.03, 0.1, 0.25, 0.5, 0.75, 1, 1.5, 2, 3, 5, 10, 30, 100, 1000)
 
 
 def draw(panel: Panel, size: canvas.Size) -> Figure:
-    curves = _shown(panel)
+    curves = shown(panel)
     named = [curve for curve in curves if curve.extra is None or not canvas.is_for_a_page()]
     whole = [curve.name for curve in named]
     names = fitted(whole, 16 if size.narrow else 22)
@@ -40,29 +41,41 @@ def draw(panel: Panel, size: canvas.Size) -> Figure:
     ax = canvas.axes(figure, _LEFT, top, size.width - _LEFT - _REACH - 4 - _LETTER * max(map(len, names)), plot)
     for line, (text, weight) in enumerate(reversed(titles)):
         _above(ax, text, _TOP + _TITLE * line, "ink", weight)
-    _above(ax, _value_axis(ax, panel, curves), 13, "muted")
-    ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
-    xs = sorted({point.x for curve in curves for point in curve.points})
-    logarithmic_from = math.inf if panel.quantity is Quantity.SPEEDUP else 4  # The ideal must be straight.
-    if panel.quantity is Quantity.SPEEDUP:
-        xs = [x for x in xs if x == xs[0] or x - xs[0] > (xs[-1] - xs[0]) / 10]
-    option_sweep.value_axis(ax, {x: f"{x:g}" for x in xs}, AXES[panel.axis][0], logarithmic_from)
-    marks = strategy_styles.of({curve.name: curve.strategy for curve in curves})
-    for curve in reversed(curves):
-        with canvas.optional(ax, curve.extra or 0, curve.extra is not None):
-            _curve(ax, panel, curve, marks[curve.name])
+    marks = marks_of(curves)
+    _above(ax, draw_curves(ax, panel, curves, marks), 13, "muted")
     _names(ax, panel, named, names, marks)
     footer.explain(figure, whole, names)
     footer.notes(figure, [" ".join(signs(panel))])
     return figure
 
 
+def marks_of(curves: Iterable[Curve]) -> dict[str, int]:
+    """Returns the index of each curve's colour and marker by its name. A dotted line needs none."""
+    strategies = {curve.name: curve.strategy for curve in curves}
+    return dict.fromkeys(strategies, 0) | strategy_styles.of({name: own for name, own in strategies.items() if own})
+
+
+def draw_curves(ax: Axes, panel: Panel, in_range: Sequence[Curve], marks: Mapping[str, int]) -> str:
+    """Draws the panel without its names, on a scale that has room for the curves `in_range`. Returns its label."""
+    label = _value_axis(ax, panel, in_range)
+    ax.grid(axis="y", color=canvas.ink("grid"), linewidth=1)
+    xs = sorted({point.x for curve in shown(panel) for point in curve.points})
+    logarithmic_from = math.inf if panel.quantity is Quantity.SPEEDUP else 4  # The ideal must be straight.
+    if panel.quantity is Quantity.SPEEDUP:
+        xs = [x for x in xs if x == xs[0] or x - xs[0] > (xs[-1] - xs[0]) / 10]
+    option_sweep.value_axis(ax, {x: f"{x:g}" for x in xs}, AXES[panel.axis][0], logarithmic_from)
+    for curve in reversed(shown(panel)):
+        with canvas.optional(ax, curve.extra or 0, curve.extra is not None):
+            _curve(ax, panel, curve, marks[curve.name])
+    return label
+
+
 def signs(panel: Panel) -> list[str]:
     """Explains what is drawn in a special way. A figure must say so without its caption too."""
-    points = [point for curve in _shown(panel) for point in curve.points]
+    points = [point for curve in shown(panel) for point in curve.points]
     processes = [str(count) for count in sorted({point.stand_ins for point in points if point.stand_ins})]
     is_share = panel.quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP)
-    left_out = len(panel.curves) - len(_shown(panel))
+    left_out = len(panel.curves) - len(shown(panel))
     said = {
         f"Half filled: {join_words(processes)} process{'es' * (processes != ['1'])} stood for the ranks.": processes,
         f"Hollow: machine-bound{', so a lower bound' * is_share}.": any(point.is_machine_bound for point in points),
@@ -73,7 +86,7 @@ def signs(panel: Panel) -> list[str]:
     return [text for text, applies in said.items() if applies]
 
 
-def _shown(panel: Panel) -> list[Curve]:
+def shown(panel: Panel) -> list[Curve]:
     return [
         curve
         for index, curve in enumerate(panel.curves)
@@ -93,17 +106,18 @@ def _height(panel: Panel, y: float) -> float:
     return max(y + (panel.quantity is Quantity.CHANGE), 1e-3) if panel.quantity in _LOGARITHMIC else y
 
 
-def _style(panel: Panel, curve: Curve, mark: int) -> tuple[str, str]:
-    """Returns the colour and the marker."""
+def style(panel: Panel, curve: Curve, mark: int) -> tuple[str, str, _Dashes]:
+    """Returns the colour, the marker and the dashes."""
     is_zero_line = curve.is_baseline and panel.quantity is Quantity.CHANGE
     colour = canvas.ink("ink") if is_zero_line or not curve.strategy else canvas.series(mark)
-    return colour, strategy_styles.marker(mark) if curve.strategy else ""
+    if not curve.strategy:
+        return colour, "", ":"
+    return colour, strategy_styles.marker(mark), _DASHES[mark // canvas.SERIES % len(_DASHES)]
 
 
 def _curve(ax: Axes, panel: Panel, curve: Curve, mark: int) -> None:
-    colour, marker = _style(panel, curve, mark)
+    colour, marker, dashes = style(panel, curve, mark)
     xs, ys = [point.x for point in curve.points], [_height(panel, point.y) for point in curve.points]
-    dashes = _DASHES[mark // canvas.SERIES % len(_DASHES)] if curve.strategy else ":"
     ax.plot(xs, ys, color=colour, linewidth=1.6, linestyle=dashes, clip_on=False)
     if len(band := [(point.x, point.band) for point in curve.points if point.band]) > 1:
         outline = [(x, ends[0]) for x, ends in band] + [(x, ends[1]) for x, ends in reversed(band)]
@@ -138,7 +152,7 @@ def _markers(ax: Axes, places: Sequence[tuple[float, float]], marker: str, colou
         markerfacecolor=ground if fill == "none" else colour,
         markerfacecoloralt=ground,
         markeredgewidth=0.9,
-        markersize=5 if fill == "full" else 7.5,
+        markersize=max(5 if fill == "full" else 7.5, strategy_styles.least_size(marker)),
         clip_on=False,
         zorder=3,
     )
@@ -149,7 +163,7 @@ def _names(ax: Axes, panel: Panel, curves: Sequence[Curve], names: Sequence[str]
     height, width = ax.bbox.height, ax.bbox.width
     ends = [ax.bbox.y1 - ax.transData.transform((1, _height(panel, curve.points[-1].y)))[1] for curve in curves]
     for curve, name, y, place in zip(curves, names, ends, scaling.spread(ends, _LABEL, height), strict=True):
-        colour, marker = _style(panel, curve, marks[curve.name])
+        colour, marker, _ = style(panel, curve, marks[curve.name])
         ax.plot(
             [1 + x / width for x in (5, _REACH - 13, _REACH - 7)],
             [1 - at / height for at in (y, place, place)],
@@ -158,7 +172,7 @@ def _names(ax: Axes, panel: Panel, curves: Sequence[Curve], names: Sequence[str]
             linewidth=0.6,
             marker=marker,
             markevery=[2],
-            markersize=4,
+            markersize=max(4, strategy_styles.least_size(marker) - 1),
             clip_on=False,
             scalex=False,
             scaley=False,
@@ -193,13 +207,15 @@ def _share_end(panel: Panel) -> float:
 
 
 def _share_axis(ax: Axes, panel: Panel) -> str:
-    is_efficiency = panel.quantity is Quantity.EFFICIENCY
+    in_percent = panel.quantity is not Quantity.SPEEDUP
     ticks = [tick for tick in scaling.linear_ticks(0, panel.top) if tick <= _share_end(panel)]
-    if is_efficiency and panel.top < 1.5:
+    if in_percent and panel.top < 1.5:
         ticks = [0, 0.2, 0.4, 0.6, 0.8, 1]
     ax.set_ylim(0, _share_end(panel))
-    ax.set_yticks(ticks, [f"{tick * (100 if is_efficiency else 1):,.6g}" for tick in ticks])
-    return "scaling efficiency, %" if is_efficiency else "speed-up over one rank"
+    ax.set_yticks(ticks, [f"{tick * (100 if in_percent else 1):,.6g}" for tick in ticks])
+    if panel.quantity is Quantity.HIDDEN:
+        return "hidden communication, %"
+    return "scaling efficiency, %" if in_percent else "speed-up over one rank"
 
 
 def _change_axis(ax: Axes, ratios: list[float]) -> None:
@@ -237,12 +253,13 @@ def describe(panel: Panel) -> str:
         Quantity.CHANGE: (f"Step against {panel.against}", change_text),
         Quantity.EFFICIENCY: ("Scaling efficiency", percent),
         Quantity.SPEEDUP: ("Speed-up", number),
+        Quantity.HIDDEN: ("Hidden share", percent),
     }[panel.quantity]
     curves = [
         f"{curve.name} "
         + ", ".join(
             f"{say(point.y)} at {point.x:g}{' (machine-bound)' * point.is_machine_bound}" for point in curve.points
         )
-        for curve in _shown(panel)
+        for curve in shown(panel)
     ]
     return " ".join([f"{what} of {panel.full_title} by {panel.axis}: {'; '.join(curves)}.", *signs(panel)])

@@ -20,7 +20,7 @@ from mergewise_report.nsight.database import Export
 from mergewise_report.nsight.files import outdated_notes, plain_export, profiles_in
 from mergewise_report.nsight.ranks import training_in
 from mergewise_report.nsight.trace import write_traces
-from mergewise_report.outputs import write_atomically
+from mergewise_report.outputs import is_our_document, is_our_page, reject_foreign_file, write_atomically
 
 _BYTES_PER_EVENT = 1200  # The memory to allow for each event, which is twice what reading needs.
 
@@ -103,6 +103,8 @@ def _diagnose(options: argparse.Namespace, scratch: Path) -> int:
 
 def _write_cases(diagnosis: dict[str, Any], options: argparse.Namespace) -> None:
     file, text = Path(options.out, "diagnosis.json"), json.dumps(diagnosis)
+    reject_foreign_file(file, is_our_document)
+    reject_foreign_file(file.with_suffix(".report.html"), is_our_page)
     file.with_suffix(".report.html").unlink(missing_ok=True)
     write_atomically(file, text + "\n")
     for note in diagnosis["notes"]:

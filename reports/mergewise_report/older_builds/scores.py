@@ -12,17 +12,19 @@ from mergewise_report.verdict import Ranking, Score, ScoredStrategy
 def placed(count: int, ordering: Callable[[int, int], str]) -> tuple[str, list[tuple[int, bool, bool]]]:
     """Returns the outcome of sorted rows, and for each row its place, whether it leads, and whether only by noise.
 
-    `ordering(later, earlier)` compares two rows. A row that does not differ from the first of a place shares it.
+    `ordering(later, earlier)` compares two rows. A row shares a place unless a row of that place beats it.
     """
     if not count:
         return "unranked", []
     places, first, leading = [(1, True, False)], 0, set()
     for index in range(1, count):
         against_fastest = ordering(index, 0)
-        if (ordering(index, first) if first else against_fastest) not in ("no_difference", "inconclusive"):
+        leads = all(ordering(index, earlier) != "slower" for earlier in range(index))
+        is_like_first = (ordering(index, first) if first else against_fastest) in ("no_difference", "inconclusive")
+        if not is_like_first or any(ordering(index, earlier) == "slower" for earlier in range(first + 1, index)):
             first = index
-        places.append((first + 1, against_fastest != "slower", against_fastest == "inconclusive"))
-        leading |= {against_fastest} - {"slower"}
+        places.append((first + 1, leads, leads and against_fastest == "inconclusive"))
+        leading |= {against_fastest} if leads else set()
     doubts = [doubt for doubt in ("too_few_samples", "inconclusive") if doubt in leading]
     return doubts[0] if doubts else "tie" if leading else "winner" if count > 1 else "alone", places
 

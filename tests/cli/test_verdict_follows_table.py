@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""On every shipped config, each strategy, figure and order in a verdict follows from the table of steps."""
+
+import csv
+import io
+import json
+import random
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from statistics import geometric_mean
+from typing import Any
+
+import pytest
+from mergewise_report import headlines
+from mergewise_report.asked_figures import with_figures
+from mergewise_report.export.latex_export import latex_tables, latex_text
+from mergewise_report.results import load
+from mergewise_report.rival_tables import rival_tables
+from mergewise_report.scaling_tables import scaling_tables
+from mergewise_report.strategy_descriptions import readable
+from processes import ROOT
+
+CONFIGS = sorted(file.stem for file in (ROOT / "configs").glob("*.yaml"))
+TIE = 1.01
+Row = dict[str, str]
+Job = dict[str, float]  # the step of each label
+
+
+def printed(program: Any, *words: object) -> str:
+    done = program.run(*words, COLUMNS="2000", timeout=600)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def shaken(program: Any, config: str, file: Path, draws: random.Random) -> None:
+    """Simulates the config, and changes each step by up to 30 %, so that the winners differ from job to job."""
+    printed(program, "simulate", config, "-o", file.parent)
+    result = json.loads(file.read_text())
+    for case in result["cases"]:
+        if case["predicted_ns"] and case["ranks"] > 1:
+            case["predicted_ns"] *= draws.uniform(1, 1.3)
+    file.write_text(json.dumps(result))
+    result["verdict"] = json.loads(printed(program, "report", file, "--format", "verdict"))
+    file.write_text(json.dumps(result))
+
+
+def jobs_of(rows: Iterable[Row], compressor: str) -> dict[str, Job]:
+    jobs: dict[str, Job] = {}
+    for row in rows:
+        if row["place"] and row["compressor"] == compressor and row["ranks"] != "1" and "exceeds" not in row["flags"]:
+            jobs.setdefault(row["job"], {})[row["label"]] = float(row["step_ns"])
+    return jobs
+
+
+def numbers(text: str) -> list[float]:
+    """Returns the signed figures of a text, which are its changes."""
+    return [float(own.replace("−", "-").replace(",", "")) for own in re.findall(r"(?<![\w.])[-+−][\d,]+\.\d\b", text)]
+
+
+def in_percent(ratios: Iterable[float]) -> Any:
+    return pytest.approx([100 * (ratio - 1) for ratio in ratios], abs=0.051, rel=1e-3)
+
+
+def check_places(rows: list[Row]) -> None:
+    for row in rows:
+        same = [own for own in rows if (own["job"], own["compressor"]) == (row["job"], row["compressor"])]
+        for other in same:
+            if float(row["step_ns"]) >= TIE * float(other["step_ns"]):
+                assert int(row["place"]) > int(other["place"])
+
+
+def check_headline(headline: dict[str, Any], rows: list[Row], texts: list[str]) -> None:
+    jobs, label = list(jobs_of(rows, headline["compressor"]).values()), rows[headline["leaders"][0]]["label"]
+    if headline["by"] == "score":
+        labels = {own for job in jobs for own in job}
+        jobs = [job for job in jobs if job.keys() == labels]
+    if not jobs or headline["outcome"] == "alone":
+        return
+    assert headline["jobs"] == len(jobs)
+    led = {own: sum(job.get(own, float("inf")) < TIE * min(job.values()) for job in jobs) for own in jobs[0]}
+    if headline["by"] == "jobs_led":
+        assert headline["jobs_led"] == led[label] == max(led.values())
+        assert all(f"{led[label]} of {len(jobs)} jobs" in text for text in texts), texts
+    else:
+        means = {own: geometric_mean(job[own] for job in jobs) for own in jobs[0]}
+        assert means[label] < TIE * min(means.values())
+    if label == "ddp":
+        return
+    assert all(label in text for text in texts)
+    ratios = [job[label] / job["ddp"] for job in jobs if {label, "ddp"} <= job.keys()]
+    expected = [geometric_mean(ratios)] * (headline["by"] == "score") if ratios else []
+    expected += [min(ratios), max(ratios)] if len(ratios) > 1 else []
+    for text in texts:
+        assert numbers(text)[: len(expected)] == in_percent(expected), text
+        assert len(ratios) < 2 or max(ratios) < TIE or "is slower on" in text
+
+
+def check_rivals(verdict: dict[str, Any], rows: list[Row], tables: list[list[str]]) -> None:
+    assert all(len(lines) == len(verdict.get("rivals", [])) for lines in tables)
+    for rival, *lines in zip(verdict.get("rivals", []), *tables, strict=True):
+        own, other = rows[rival["own"]], rows[rival["rival"]]
+        ours, theirs = jobs_of(rows, own["compressor"]), jobs_of(rows, other["compressor"])
+        steps = [(ours[job].get(own["label"]), theirs.get(job, {}).get(other["label"])) for job in ours]
+        ratios = [step / against for step, against in steps if step and against]
+        assert (rival["jobs"], rival["slower_jobs"]) == (len(ratios), sum(ratio >= TIE for ratio in ratios))
+        for line in lines:
+            found = numbers(line)
+            assert found == in_percent([geometric_mean(ratios), min(ratios), max(ratios)][: len(found)]), line
+            assert found or abs(geometric_mean(ratios) - 1) < 1e-3
+
+
+def lines_after(title: str, text: str, header_lines: int) -> list[str]:
+    blocks = re.findall(rf"{title}[^\n]*\n\n?(.*?)(?:\n\n|\Z)", text, re.DOTALL)
+    return [line for block in blocks for line in block.strip().splitlines()[header_lines:]]
+
+
+@pytest.mark.parametrize(
+    "config",
+    [pytest.param(name, marks=pytest.mark.gated if name == "scaling" else pytest.mark.extended) for name in CONFIGS],
+)
+def test_a_verdict_follows_from_its_table(program: Any, tmp_path: Path, config: str) -> None:
+    file, draws = tmp_path / "result.json", random.Random(config)
+    shaken(program, config, file, draws)
+    rows = list(csv.DictReader(io.StringIO(printed(program, "report", file, "--format", "csv"))))
+    ranked = [row for row in rows if row["place"] and "exceeds" not in row["flags"]]
+    check_places(ranked)
+    baseline = draws.choice(ranked)["label"]
+    screen, markdown, stored = (
+        printed(program, "report", file, "--format", form, "--baseline", baseline)
+        for form in ("summary", "markdown", "verdict")
+    )
+    verdict, result = json.loads(stored), with_figures(load(file), baseline)
+    entries = dict(re.findall(r"^  (uncompressed|\S.*?(?= \(lossy\)))(?: \(lossy\))?\s+(.*)", screen, re.MULTILINE))
+    for headline, on_page in zip(verdict["headlines"], result.verdict.headlines, strict=True):
+        said, subject = headlines.of(result, on_page), headline["compressor"].replace("none", "uncompressed")
+        on_screen = [entries[subject]] if "Verdict" in screen and not verdict.get("clusters") else []
+        check_headline(headline, rows, [" ".join(f"{said.lead} {said.single_jobs}".split()), *on_screen])
+
+    on_page = [" ".join(row) for table in rival_tables(result) for row in table.rows]
+    tables = [lines_after("against each rival", screen, 1), lines_after("against each rival", markdown, 2), on_page]
+    check_rivals(verdict, rows, [[re.sub(r"(?<= )0\.0\b", "+0.0", line) for line in lines] for lines in tables])
+
+    if "| fastest |" not in markdown:
+        return
+    most = max(int(row["ranks"]) for row in rows)
+    leaders = [rows[own["leader"]] for own in verdict["rankings"] if int(rows[own["leader"]]["ranks"]) == most]
+    fastest = scaling_tables(result)[-1]
+    latex = latex_tables([(fastest, "")]).partition("\\midrule\n")[2].splitlines()
+    for row, line, cells, tex in zip(
+        leaders, lines_after("\\| fastest ", markdown, 1), fastest.rows, latex, strict=False
+    ):
+        name = "DDP's default" if row["label"] == "ddp" else readable(row["label"])
+        assert row["place"] == "1" and f"| {row['label']}" in line and latex_text(name) in tex
+        speedup = f"{float(row['speedup']):.{2 if most < 10 else 1}f}"
+        assert f"| {speedup} |" in line and speedup in cells
