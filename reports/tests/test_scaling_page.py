@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 from mergewise_report import cli, conditions, jobs, page
-from mergewise_report.export import csv_export
+from mergewise_report.export import csv_export, directory
 from mergewise_report.export.latex_export import latex_tables, latex_text
 from mergewise_report.export.standalone_figures import standalone_figures
 from mergewise_report.figures import canvas
@@ -72,7 +72,7 @@ def test_a_wide_table_begins_with_the_most_ranks(read):
     ]
     ((matrix, _),) = page.run_view(read(document_of(*cases)), "r1").matrices
     assert [(plain(name), count) for name, count in matrix.models] == [(f"resnet50, {n} ranks", 3) for n in (64, 16, 4)]
-    assert plain(matrix.columns[0][0]) == "slow, 1 Gbit/s"
+    assert plain(matrix.columns[0][0]) == "modeled slow, 1 Gbit/s"
 
 
 def test_the_page_opens_with_the_efficiency_and_says_what_ran(measured, monkeypatch):
@@ -185,12 +185,13 @@ def test_an_export_has_the_changes_against_the_baseline(simulated, tmp_path, cap
 
 @pytest.mark.gated
 @pytest.mark.parametrize("name", ["scaling.tex", "cases.csv", "report.html"])
-def test_a_file_that_is_not_ours_is_never_replaced(simulated, tmp_path, capsys, undrawn, name):
+def test_a_file_that_is_not_ours_is_never_replaced(simulated, tmp_path, capsys, monkeypatch, undrawn, name):
+    monkeypatch.setattr(directory, "_write_figure", lambda *_: None)
     result, file = str(shutil.copy(simulated, tmp_path)), tmp_path / name
     words = (
         [result]
         if name == "report.html"
-        else ["export", result, "--paper", "--csv", "--baseline=ddp", "-o", str(tmp_path)]
+        else ["export", result, "--paper", "--csv", "--svg", "--baseline=ddp", "-o", str(tmp_path)]
     )
     assert cli.main(words) == cli.main(words) == 0
     own = file.read_text() + "% edited" if name == "scaling.tex" else "my own"
