@@ -75,8 +75,7 @@ def _sweep(
     workload = ", ".join(filter(None, (case.workload.name, batch, *others)))
     title = ", ".join([workload, *[case.compressor] * (case.compressor != "none")])
     network, against = _network(case, axis, named), readable(result.baseline) or DEFAULT_NAME
-    bases = {section.ranking.versus_baseline for _, section in jobs}
-    if base := next((other for other in result.cases if other.index in bases), None):
+    if base := next(filter(None, (result.case_of(section.ranking.versus_baseline) for _, section in jobs)), None):
         against = baseline_name(base, case.compressor)
     shares_compressor = case.compressor != "none" and (base is None or base.compressor == case.compressor)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Holds a result as immutable values, which are the same for files of every release."""
 
+from bisect import bisect_left
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -308,6 +309,11 @@ class Result:
     notes: tuple[str, ...] = ()  # They say what the pooling left out, and what the launches fitted differently.
     baseline: str = ""  # The strategy that --baseline names.
     lacks_scaling: bool = False  # It stores no efficiency, and the binary could not be asked.
+
+    def case_of(self, index: int | None) -> Case | None:
+        """Returns the case that the verdict names by this index. A part of a result may lack it."""
+        at = bisect_left(self.cases, index or 0, key=lambda case: case.index)
+        return next((case for case in self.cases[at : at + 1] if case.index == index), None)
 
     @property
     def has_given_times(self) -> bool:

@@ -113,7 +113,7 @@ def _leaders(found: Sequence[jobs.Job], result: Result, names_workloads: bool) -
 def _leader_cells(ranking: Ranking, result: Result) -> list[str]:
     """Without the binary, an older result has no leader, and the first row stands for it."""
     index = next((row.case for row in ranking.rows), None) if ranking.leader is None else ranking.leader
-    case = next((case for case in result.cases if case.index == index), None)
+    case = result.case_of(index)
     if case is None:
         return []
     entry = next((row for row in ranking.rows if row.case == index), None)
@@ -133,10 +133,9 @@ def _against(index: int | None, case: Case, change: Change | None, result: Resul
     """A machine-bound step is too long, which makes the change a bound. It names a baseline's other compressor."""
     if index == case.index:
         return "baseline"
-    base = next((other for other in result.cases if other.index == index), None)
+    base = result.case_of(index)
     if base is None or change is None:
         return DASH
-    bound = {index for ranking in result.verdict.rankings for index in ranking.machine_bound}
-    sign = "<" * (case.index in bound) + ">" * (base.index in bound)
+    sign = "<" * (case.index in result.verdict.machine_bound) + ">" * (base.index in result.verdict.machine_bound)
     other = f" ({compression_of(base)})" * (base.compressor != case.compressor)
     return DASH if len(sign) > 1 else sign + change_text(change.value) + other

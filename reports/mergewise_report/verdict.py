@@ -237,6 +237,10 @@ class Verdict:
         """A skipped job has no figures, so a single job beside it is shown like a single job alone."""
         return len({ranking.job for ranking in self.rankings}.difference(self.skipped_jobs)) > 1
 
+    @cached_property
+    def machine_bound(self) -> frozenset[int]:
+        return frozenset(index for ranking in self.rankings for index in ranking.machine_bound)
+
     def shown_baseline(self, ranking: Ranking) -> int | None:
         return ranking.baseline if self.has_several_jobs else ranking.job_baseline
 

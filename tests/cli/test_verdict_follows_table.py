@@ -7,6 +7,7 @@ import json
 import random
 import re
 from collections.abc import Iterable
+from itertools import permutations
 from pathlib import Path
 from statistics import geometric_mean
 from typing import Any
@@ -22,6 +23,8 @@ from mergewise_report.strategy_descriptions import readable
 from processes import ROOT
 
 CONFIGS = sorted(file.stem for file in (ROOT / "configs").glob("*.yaml"))
+ON_A_REAL_LINK = dict.fromkeys(("cluster", "overlap_tax"), ("--cluster", "ethernet_10g", "--ranks", "8"))
+TIERS = {"scaling": pytest.mark.gated, "break_even": pytest.mark.nightly}
 TIE = 1.01
 Row = dict[str, str]
 Job = dict[str, float]  # the step of each label
@@ -35,7 +38,7 @@ def printed(program: Any, *words: object) -> str:
 
 def shaken(program: Any, config: str, file: Path, draws: random.Random) -> None:
     """Simulates the config, and changes each step by up to 30 %, so that the winners differ from job to job."""
-    printed(program, "simulate", config, "-o", file.parent)
+    printed(program, "simulate", config, *ON_A_REAL_LINK.get(config, ()), "-o", file.parent)
     result = json.loads(file.read_text())
     for case in result["cases"]:
         if case["predicted_ns"] and case["ranks"] > 1:
@@ -63,11 +66,12 @@ def in_percent(ratios: Iterable[float]) -> Any:
 
 
 def check_places(rows: list[Row]) -> None:
+    rankings: dict[tuple[str, str], list[tuple[float, int]]] = {}
     for row in rows:
-        same = [own for own in rows if (own["job"], own["compressor"]) == (row["job"], row["compressor"])]
-        for other in same:
-            if float(row["step_ns"]) >= TIE * float(other["step_ns"]):
-                assert int(row["place"]) > int(other["place"])
+        rankings.setdefault((row["job"], row["compressor"]), []).append((float(row["step_ns"]), int(row["place"])))
+    for ranking in rankings.values():
+        for (step, place), (other_step, other_place) in permutations(ranking, 2):
+            assert step < TIE * other_step or place > other_place
 
 
 def check_headline(headline: dict[str, Any], rows: list[Row], texts: list[str]) -> None:
@@ -117,7 +121,7 @@ def lines_after(title: str, text: str, header_lines: int) -> list[str]:
 
 @pytest.mark.parametrize(
     "config",
-    [pytest.param(name, marks=pytest.mark.gated if name == "scaling" else pytest.mark.extended) for name in CONFIGS],
+    [pytest.param(name, marks=TIERS.get(name, pytest.mark.extended)) for name in CONFIGS],
 )
 def test_a_verdict_follows_from_its_table(program: Any, tmp_path: Path, config: str) -> None:
     file, draws = tmp_path / "result.json", random.Random(config)
