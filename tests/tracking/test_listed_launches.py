@@ -43,6 +43,15 @@ def test_listed_launches_count_in_any_order(tmp_path, monkeypatch, keys):
     assert taken() == [1]
 
 
+def test_launches_that_a_later_run_has_set_aside_do_not_count(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for number in (1, 2, 3):
+        launch(number, number)
+        Path(f"out/launch-{number}/result.json").rename(f"out/launch-{number}/result-20260101T000000Z.json")
+    launch(1, 59, "of a newer run that was stopped")
+    assert files_of(Path("out"), []) == [Path("out/launch-1/result.json")]
+
+
 def test_the_keys_that_make_another_benchmark_are_those_of_rank(tmp_path, monkeypatch):
     """Tracking works without the binary, so it has its own list of the facts that may differ."""
     monkeypatch.chdir(tmp_path)

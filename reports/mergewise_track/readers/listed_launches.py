@@ -86,6 +86,11 @@ def _differs(first: _Header, launch: _Header) -> bool:
     )
 
 
+def _was_set_aside(launch: Path) -> bool:
+    """A run with --launches begins by giving all results of its directory a timestamp."""
+    return not (launch / "result.json").exists() and any(launch.glob("result-????????T??????Z.json"))
+
+
 def strangers(directory: Path, below: list[str]) -> list[ExcludedRun]:
     """Returns the subdirectories among `below` that another run left there, such as an earlier and longer one."""
     launches = {
@@ -101,6 +106,8 @@ def strangers(directory: Path, below: list[str]) -> list[ExcludedRun]:
     first_name = min(listed, key=lambda name: launches[name].started, default="launch-1")
     first, found = launches.get(first_name, _Header()), []
     for name, launch in launches.items():
+        if _was_set_aside(directory / name):
+            found.append(ExcludedRun(Run(str(directory / name)), "older", "a later run has taken its directory"))
         if name in listed or not launch.started:
             continue
         run, is_surplus = Run(str(directory / name)), 0 < pooled.launches < int(name.removeprefix("launch-"))
