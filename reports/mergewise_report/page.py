@@ -106,6 +106,8 @@ class RunView:
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
     advice_headline: str = ""  # It is "" where the only setting has it.
     gains_most: advice.SettingAdvice | None = None  # The page opens with its job.
+    is_scaling_study: bool = False  # It is simulated, and has no advice.
+    first_job: str = ""  # Such a page opens with the job of this id.
     overview: Figure | None = None  # Only an export has it.
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
@@ -174,6 +176,7 @@ def _run(whole, ident, left, errors, exported=False):
     named = set() if whole.verdict.clusters else {line.published for matrix, _ in matrices for line in matrix.lines}
     mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
     curves, figures = list(job_sweeps(result, errors)), scaling_tables(result)
+    studied = scaling_jobs(result) if result.simulated and whole.advice and not advised else []
     return RunView(
         ident=ident,
         result=whole,
@@ -192,7 +195,9 @@ def _run(whole, ident, left, errors, exported=False):
         groups=groups,
         simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
-        advice_headline=_headline(whole, advised) if result.cases else "",
+        advice_headline=_headline(whole, advised) if result.cases and not studied else "",
+        is_scaling_study=bool(studied),
+        first_job=links.get(max(studied, key=lambda job: job.cases[0].ranks).number, "") if studied else "",
         gains_most=next(iter(_by_saving(advised)), None),
         overview=_overview(settings, ident, result) if exported else None,
         headline=headline,
@@ -218,8 +223,7 @@ def _by_saving(advised: dict) -> list[advice.SettingAdvice]:
 
 
 def _headline(result: Result, advised: dict) -> str:
-    is_scaling_study = result.simulated and result.advice and not advised and scaling_jobs(result)
-    if sum(map(len, advised.values())) == 1 or is_scaling_study:
+    if sum(map(len, advised.values())) == 1:
         return ""
     return (result.advice.headline or "There is no advice for these cases.") if result.advice else advice.MISSING
 

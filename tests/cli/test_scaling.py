@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from page_text import page_of
 from processes import ROOT, result_of
 
 pytestmark = pytest.mark.gated
@@ -116,6 +117,8 @@ def test_a_simulation_of_scaling_has_advice_only_for_a_framework(program: Any) -
     succeed(program, *words, "-o", "out")
     assert [file.name for file in Path("out").iterdir()] == ["result.json"]
     assert result_of(Path("out"))["advice"]["settings"] == []
+    page = page_of(Path("out/result.json"))
+    assert "no advice" not in page and page.index(" of 9 jobs") < page.index("Timeline of one step")
     succeed(program, *words, "--framework", "pytorch", "-o", "asked")
     assert result_of(Path("asked"))["advice"]["settings"]
 
