@@ -87,7 +87,7 @@ def files_of(side: Path, left_out: list[ExcludedRun] | None = None) -> list[Path
     found: list[Path] = []
     seen = {side.resolve()}
     for directory, below, names in os.walk(side, followlinks=True):
-        stale = _stale_runs(Path(directory), below, left_out) if "launches.json" in names else set()
+        stale = _stale_runs(Path(directory), below, left_out)
         below[:] = [
             name
             for name in below

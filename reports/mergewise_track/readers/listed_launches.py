@@ -93,21 +93,23 @@ def _was_set_aside(launch: Path) -> bool:
 
 def strangers(directory: Path, below: list[str]) -> list[ExcludedRun]:
     """Returns the subdirectories among `below` that another run left there, such as an earlier and longer one."""
-    launches = {
-        name: _header_of(directory / name / "result.json")
-        for name in sorted(below)
-        if re.fullmatch(r"launch-\d+", name)
-    }
+    names = [name for name in sorted(below) if re.fullmatch(r"launch-\d+", name)]
+    found = [
+        ExcludedRun(Run(str(directory / name)), "older", "a later run has taken its directory")
+        for name in names
+        if _was_set_aside(directory / name)
+    ]
+    if not (directory / "launches.json").exists():
+        return found
+    launches = {name: _header_of(directory / name / "result.json") for name in names}
     pooled = _header_of(directory / "launches.json")
     listed = [Path(result).parent.name for result in pooled.results]
     # A run that was stopped has overwritten some launches, and not yet their list.
     if not all(name in launches and _is_listed(pooled, number, launches[name]) for number, name in enumerate(listed)):
         listed = []
     first_name = min(listed, key=lambda name: launches[name].started, default="launch-1")
-    first, found = launches.get(first_name, _Header()), []
+    first = launches.get(first_name, _Header())
     for name, launch in launches.items():
-        if _was_set_aside(directory / name):
-            found.append(ExcludedRun(Run(str(directory / name)), "older", "a later run has taken its directory"))
         if name in listed or not launch.started:
             continue
         run, is_surplus = Run(str(directory / name)), 0 < pooled.launches < int(name.removeprefix("launch-"))
