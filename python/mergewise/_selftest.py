@@ -5,6 +5,7 @@ Its argument is the number of usable GPUs. It prints its verdict as bench/measur
 """
 
 import copy
+import importlib.metadata
 import multiprocessing
 import multiprocessing.connection
 import os
@@ -87,6 +88,8 @@ def main(gpus: int) -> int:
     if not dist.is_available() or tuple(map(int, torch.__version__.split(".")[:2])) < (2, 11):
         print(f"selftest skipped: it needs PyTorch 2.11 or later with torch.distributed, found {torch.__version__}")
         return 0
+    # Importing PyTorch has left a bundle's wheel open in this cache, and forked ranks would share its file position.
+    importlib.metadata.MetadataPathFinder().invalidate_caches()
     with tempfile.TemporaryDirectory() as directory:
         # Forking saves importing PyTorch again. It is safe because this process has not started CUDA.
         ranks = [

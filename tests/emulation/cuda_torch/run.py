@@ -5,6 +5,7 @@ Exit codes: 0 passed, 1 failed, 2 no such case, 77 this machine cannot run the c
 """
 
 import ast
+import importlib.metadata
 import multiprocessing
 import sys
 import tempfile
@@ -28,6 +29,8 @@ def run(case):
     import rank
     import torch._dynamo  # noqa: F401 (DDP imports it, which takes seconds. The ranks inherit it.)
 
+    # Importing PyTorch has left a bundle's wheel open in this cache, and forked ranks would share its file position.
+    importlib.metadata.MetadataPathFinder().invalidate_caches()
     # Forking is safe, since nothing has touched CUDA yet.
     context = multiprocessing.get_context("fork")
     size = RANKS.get(case.partition(".")[0], 2)
