@@ -103,7 +103,6 @@ def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(
                 f"PATH={own}/bin:{os.defpath}",
                 "PIP_NO_INDEX=1",
                 "PTX_GPUS=1",
-                "PTX_NCCL_VERSION=23007",
                 "sh",
                 "-c",
                 command,

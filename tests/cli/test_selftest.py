@@ -5,8 +5,8 @@ import getpass
 import json
 import signal
 import socket
-import subprocess
 import sys
+import zipfile
 from pathlib import Path
 from typing import Any
 
@@ -79,37 +79,6 @@ def test_an_interruption_prints_the_block_and_leaves_no_process(program: Any, tm
     wait_until(lambda: not Path("/proc", (tmp_path / "pid").read_text().strip(), "exe").exists())
 
 
-def compile_library(file: Path, source: str) -> Path:
-    file.parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run(
-        ["cc", "-shared", "-fPIC", f"-Wl,-soname,{file.name}", "-xc", "-", "-o", file],
-        input=source,
-        text=True,
-        check=True,
-    )
-    return file
-
-
-def test_the_newest_nccl_that_suits_the_driver_is_preferred_after_the_users(program: Any, tmp_path: Path) -> None:
-    old, for_12, for_13 = (
-        compile_library(
-            tmp_path / f"nvidia/{version}/lib/libnccl.so.2",
-            f'char banner[] = "c++, NCCL version+cuda{cuda}.0";'
-            f"int ncclGetVersion(int* version) {{ *version = {version}; return 0; }}",
-        )
-        for version, cuda in ((22501, 12), (29800, 12), (29900, 13))
-    )
-
-    def chosen(driver: int, more: str = "") -> str:
-        compile_library(tmp_path / "libcuda.so.1", f"int cuDriverGetVersion(int* v) {{ *v = {driver}; return 0; }}")
-        done = program.run(
-            "selftest", "--child", "libraries", PYTHONPATH=str(tmp_path), LD_LIBRARY_PATH=f"{tmp_path}{more}"
-        )
-        return str(done.stdout.split("passed: ")[1].strip())
-
-    assert [chosen(12080), chosen(13000), chosen(13000, f":{old.parent}")] == [str(for_12), str(for_13), ""]
-
-
 # Each fault replaces compress_gradients in the step's Python.
 FAULTS = {
     "is off by": "[one.register_hook(lambda gradient: 2 * gradient) for one in ddp.parameters()] and real(ddp, spec)",
@@ -141,3 +110,31 @@ def test_pytorch_trains_and_a_planted_fault_is_found(
         program, "--only", "pytorch", "--python", python, status=3 if fault else 0, PYTHONPATH=str(tmp_path)
     )["pytorch"]
     assert outcome == verdict and said in detail
+
+
+# A file that a rank inherits has one position for all ranks, so those who read it at once get each other's bytes.
+REJECT_AN_INHERITED_WHEEL = """
+import gc, glob, os
+
+def reject():
+    gc.collect()  # Nobody reads a file that is garbage.
+    if any(os.path.realpath(file).endswith(".whl") for file in glob.glob("/proc/self/fd/*")):
+        print("selftest failed: a rank inherited the open wheel", flush=True)
+        os._exit(1)
+
+os.register_at_fork(after_in_child=reject)
+"""
+
+
+@pytest.mark.extended
+def test_the_ranks_share_no_open_wheel_of_a_bundle(program: Any, tmp_path: Path) -> None:
+    if not Path(NEW_TORCH_PYTHON).exists():
+        skip_or_fail(f"there is no {NEW_TORCH_PYTHON} with PyTorch: run ci/setup.sh --tests")
+    wheel, packages = tmp_path / "mergewise-1-py3-none-any.whl", Path(__file__).parents[2] / "python"
+    with zipfile.ZipFile(wheel, "w") as archive:
+        archive.writestr("mergewise-1.dist-info/METADATA", "Name: mergewise\nVersion: 1\n")
+        archive.writestr("sitecustomize.py", REJECT_AN_INHERITED_WHEEL)
+        for file in packages.glob("mergewise*/**/*.py"):
+            archive.write(file, file.relative_to(packages))
+    steps = selftest(program, "--only", "pytorch", "--python", NEW_TORCH_PYTHON, PYTHONPATH=str(wheel))
+    assert steps["pytorch"][0] == "passed"

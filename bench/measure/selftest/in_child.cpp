@@ -3,8 +3,8 @@
 
 #include "bench/core/device_kind.hpp"
 #include "bench/core/error.hpp"
-#include "bench/measure/selftest/device_checks.hpp"
-#include "bench/measure/selftest/newest_nccl.hpp"
+#include "bench/measure/selftest/kernel_check.hpp"
+#include "bench/measure/selftest/stream_checks.hpp"
 #include "bench/runtime/backend/gpu_module.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
 
@@ -14,8 +14,9 @@
 namespace mergewise::selftest {
 namespace {
 
+// Sparsifiers split a large bucket into spans. Both sizes give several, and a short last one.
 constexpr std::int64_t kElements = 1'000'003;
-constexpr std::int64_t kEmulatedElements = 515;
+constexpr std::int64_t kEmulatedElements = 33'347;
 
 std::unique_ptr<Backend> backend_on(int gpu) {
   auto backend = make_backend(DeviceKind::kCuda, {0, 1, gpu, RankSource::kAlone});
@@ -83,7 +84,6 @@ std::string check_all_gpus(const std::string& step) {
 }  // namespace
 
 std::string run_in_child(const std::string& step) {
-  if (step == "libraries") return kPassedMark + better_nccl(query_nvidia_driver()).string();
   if (step == "cpu_streams")
     return kPassedMark + ("on the CPU, " + check_streams(*make_host_backend()));
   if (step != "devices") return check_all_gpus(step);

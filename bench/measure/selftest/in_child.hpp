@@ -13,7 +13,7 @@ inline constexpr const char* kPassedMark = "selftest passed: ";
 inline constexpr const char* kSkippedMark = "selftest skipped: ";
 inline constexpr const char* kFailedMark = "selftest failed: ";
 
-/// Runs "libraries", "devices", "kernels", "streams", "cpu_streams" or "convolution", and returns
+/// Runs "devices", "kernels", "streams", "cpu_streams" or "convolution", and returns
 /// the line to print. Throws an Error if the step fails.
 [[nodiscard]] std::string run_in_child(const std::string& step);
 

@@ -63,12 +63,8 @@ std::string machine_text(const Machine& machine) {
         fmt::format("{} x {}", std::count(machine.gpus.begin(), machine.gpus.end(), gpu), gpu));
   }
   return hanging("GPUs:   ", join(kinds, "; ") + (machine.emulated ? " (emulated)" : "")) +
-         hanging(
-             "Driver: ",
-             fmt::format("{}; cuBLAS {}; NCCL {}{}", machine.driver, machine.cublas, machine.nccl,
-                         machine.other_nccl ? " of Python's packages, which other commands use "
-                                              "only if LD_LIBRARY_PATH names it"
-                                            : ""));
+         hanging("Driver: ", fmt::format("{}; cuBLAS {}; NCCL {}", machine.driver, machine.cublas,
+                                         machine.nccl));
 }
 
 }  // namespace

@@ -31,7 +31,6 @@ struct Machine {
   std::vector<std::string> gpus;  ///< such as "Tesla T4, 14.7 GiB"
   bool emulated = false;
   std::string driver, nccl, cublas;
-  bool other_nccl = false;  ///< A run would load an older or an unsuitable NCCL.
 };
 
 /// It names no host and no user.

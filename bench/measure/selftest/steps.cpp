@@ -14,7 +14,6 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <cstdio>
 #include <cstring>
 #include <fstream>
 
@@ -73,12 +72,6 @@ std::string with_own_advice(std::string error) {
 std::string appended_to(const char* variable, const std::string& directory) {
   const char* const before = std::getenv(variable);
   return before == nullptr || *before == '\0' ? directory : before + (":" + directory);
-}
-
-bool shares_gpus(const std::string& nccl) {
-  std::pair<int, int> version;
-  return std::sscanf(nccl.c_str(), "%d.%d", &version.first, &version.second) == 2 &&
-         version >= std::pair(2, 30);
 }
 
 // A wheel's launcher passes its own path as argv[0], and its Python is next to it.
@@ -239,27 +232,9 @@ void Steps::read_machine(const json& facts) {
   machine_.cublas = version("cublas");
 }
 
-// If the search fails, the usual NCCL is tested. A link keeps its neighbours out of the path.
-bool Steps::use_newer_nccl() {
-  const Outcome found = in_child("libraries");
-  if (found.verdict != Verdict::kPassed || found.detail.empty()) return false;
-  std::filesystem::create_symlink(found.detail, scratch_.path() / "libnccl.so.2");
-  own_variables_["LD_LIBRARY_PATH"] = appended_to("LD_LIBRARY_PATH", scratch_.path());
-  machine_.other_nccl = true;
-  return true;
-}
-
 Outcome Steps::devices() {
-  const bool has_newer = use_newer_nccl();
   Outcome outcome = in_child("devices");
   if (outcome.verdict != Verdict::kPassed) return outcome;
-  // Only a single GPU needs the newer NCCL for its sums. Several must work with the one of a run.
-  if (has_newer && json::parse(outcome.detail).at("uuids").size() > 1) {
-    own_variables_.erase("LD_LIBRARY_PATH");
-    machine_.other_nccl = false;
-    outcome = in_child("devices");
-    if (outcome.verdict != Verdict::kPassed) return {Verdict::kFailed, outcome.detail};
-  }
   read_machine(json::parse(outcome.detail));
   if (gpus() == 1) {
     own_variables_["NCCL_MULTI_RANK_GPU_ENABLE"] = "1";
@@ -317,13 +292,14 @@ Outcome Steps::run_config(json config, bool overlap) const {
   return with_cause_of_hang(failure(ending), ending);
 }
 
-Outcome Steps::sums(int ranks) const {
+Outcome Steps::sums() const {
+  const int ranks = std::max(gpus(), 2);
   json config{{"workloads", {{{"profile", write_profile()}}}},
               {"strategies", {"wfbp"}},
               {"compressors", kSummedWith},
               {"ranks", {ranks}},
               {"iterations", {{"block", 1}, {"max", 1}}}};
-  const bool shared = gpus() == 1 && ranks > 1;
+  const bool shared = gpus() == 1;
   if (shared) config["nccl"] = {{"max_ctas", kCtasOnSharedGpu}};
   if (gpus() > 1) config["nccl_sweep"] = json::array({{{"register_buffers", true}}});
   if (machine_.emulated) config["strategies"] = {"single"};
@@ -334,17 +310,10 @@ Outcome Steps::sums(int ranks) const {
                                         shared ? " on one GPU" : "", summed_compressors(result))};
 }
 
-Outcome Steps::nccl() {
-  if (gpus() == 0) return needs_gpu();
-  if (gpus() > 1 || shares_gpus(machine_.nccl)) return sums(std::max(gpus(), 2));
-  Outcome alone = sums(1);
-  if (alone.verdict == Verdict::kFailed) return alone;
-  return {Verdict::kSkipped,
-          "NCCL runs with one rank, but sums need two GPUs, or NCCL 2.30 or later"};
-}
+Outcome Steps::nccl() { return gpus() > 0 ? sums() : needs_gpu(); }
 
 Outcome Steps::gloo() {
-  return gpus() == 0 ? sums(2) : Outcome{Verdict::kSkipped, "NCCL takes its place on GPUs"};
+  return gpus() == 0 ? sums() : Outcome{Verdict::kSkipped, "NCCL takes its place on GPUs"};
 }
 
 Outcome Steps::replay() {

@@ -41,9 +41,8 @@ class Steps {
   [[nodiscard]] Outcome reported(const ChildResult& ending) const;
   [[nodiscard]] Outcome in_child(const std::string& step) const;
   [[nodiscard]] Outcome run_config(nlohmann::json config, bool overlap) const;
-  [[nodiscard]] Outcome sums(int ranks) const;
+  [[nodiscard]] Outcome sums() const;
   [[nodiscard]] std::filesystem::path write_profile() const;
-  bool use_newer_nccl();
   void read_machine(const nlohmann::json& facts);
   [[nodiscard]] int gpus() const { return static_cast<int>(machine_.gpus.size()); }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/selftest/device_checks.hpp"
+#include "bench/measure/selftest/stream_checks.hpp"
 
 #include "bench/core/error.hpp"
 
@@ -9,39 +9,6 @@ namespace mergewise::selftest {
 namespace {
 
 constexpr Nanoseconds kHoldNs = 50e6;
-
-// The collectives of a single rank are copies, so that a fault of NCCL fails no kernel's check.
-class OneRank final : public Communicator {
- public:
-  explicit OneRank(Device& device) : device_(device) {}
-
-  [[nodiscard]] std::string id() const override { return "copies"; }
-  [[nodiscard]] std::string description() const override { return "copies within one rank"; }
-  [[nodiscard]] int rank() const override { return 0; }
-  [[nodiscard]] int size() const override { return 1; }
-  void all_reduce(std::byte*, std::size_t, DType, Stream&) override {}
-  void reduce_scatter(std::byte*, std::size_t, DType, Stream&) override {}
-  void all_gather(std::byte*, std::size_t, DType, Stream&) override {}
-  void all_gather(const std::byte* mine, std::size_t bytes, std::byte* received,
-                  Stream& stream) override {
-    if (bytes > 0) device_.copy(stream, mine, received, static_cast<Bytes>(bytes));
-  }
-  void all_gather_counted(const std::byte* mine, const std::uint64_t* bytes, std::size_t capacity,
-                          std::byte* received, std::uint64_t* received_bytes,
-                          Stream& stream) override {
-    all_gather(mine, capacity, received, stream);
-    all_gather(reinterpret_cast<const std::byte*>(bytes), sizeof *bytes,
-               reinterpret_cast<std::byte*>(received_bytes), stream);
-  }
-  void all_to_all(const std::byte* from, std::byte* to, std::span<const PeerBytes> peers,
-                  Stream& stream) override {
-    const auto& [sent, received] = peers.front();
-    all_gather(from + sent.begin, sent.count, to + received.begin, stream);
-  }
-
- private:
-  Device& device_;
-};
 
 // The events come first, because the streams' destructors still run queued work.
 struct TwoStreams {
@@ -68,27 +35,6 @@ struct TwoStreams {
 };
 
 }  // namespace
-
-void check_kernels(Backend& backend, std::int64_t elements) {
-  OneRank communicator(backend.device());
-  const std::vector<Bytes> sizes{1, 129, 0, elements, 31};
-  const std::vector<Nanoseconds> no_times(sizes.size());
-  const auto compute = backend.make_simulated_compute(no_times, no_times);
-  for (const std::string& id : compressor_ids()) {
-    if (id == "none") continue;
-    const CompressorSpec spec = compressor_spec(id);
-    const auto blocks = spec.bits != 0 ? backend.make_block_compressor(spec) : nullptr;
-    const auto whole = spec.bits == 0 ? backend.make_compressor(spec) : nullptr;
-    std::vector<Bytes> bytes = sizes;
-    for (Bytes& size : bytes) size *= size_of(DType::kFloat32);
-    Replayer replayer(backend.device(), communicator, *compute, bytes, Buffers::kSlice, {}, {},
-                      {whole.get(), {}, blocks.get()});
-    // Small and large buckets take different kernels.
-    PreparedPlan plan = replayer.prepare(plan_from_ends(
-        "selftest", {2, sizes.size()}, WireFormat(spec, sizeof(float)).collective()));
-    replayer.verify(plan);
-  }
-}
 
 void check_stream_order(Device& device) {
   const auto buffer = device.allocate(3);

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks one device's kernels, streams and events, in the calling process. Each function throws
+// Checks one device's streams and events, in the calling process. Each function throws
 // VerificationError for a wrong result, and BackendError if the device fails.
 #pragma once
 
-#include "bench/runtime/backend/backend.hpp"
+#include "bench/device/device.hpp"
 
 namespace mergewise::selftest {
-
-/// Compares every compressor's means and state with the CPU's, bit for bit. The bucket has tensors
-/// of awkward sizes, and one of `elements`.
-void check_kernels(Backend& backend, std::int64_t elements);
 
 /// Checks that a stream waits for another's event, and that events are stamped in their order.
 void check_stream_order(Device& device);

@@ -8,7 +8,7 @@ mergewise_library(collective
 if(MERGEWISE_NCCL)
   mergewise_cuda_library(collective_nccl
     SOURCES nccl/nccl_choices.cpp nccl/nccl_communicator.cpp nccl/registered_buffer.cpp nccl/uneven_shards.cpp
-            nccl/nccl_algorithms.cpp nccl/nccl_transport.cpp nccl/nccl_watchdog.cpp
+            nccl/nccl_algorithms.cpp nccl/nccl_transport.cpp nccl/nccl_watchdog.cpp nccl/shared_gpus.cpp
     DEPENDS mergewise::collective mergewise::device_cuda
     PRIVATE fmt::fmt nlohmann_json::nlohmann_json Threads::Threads ${CMAKE_DL_LIBS}
     VENDOR ${MERGEWISE_NCCL})

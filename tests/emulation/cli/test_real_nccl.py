@@ -239,6 +239,21 @@ def test_an_algorithm_without_halves_skips_only_their_cases(hollow, version, wor
     assert all("NCCL_ALGO=Tree leaves NCCL no algorithm" in reason for reason in skipped.values())
 
 
+@pytest.mark.parametrize("site", [{}, {"NCCL_HOSTID": "node7"}], ids=str)
+def test_two_ranks_share_a_gpu_as_in_the_selftest(hollow, site):
+    keys = {"ranks": [2], "workloads": [{"profile": "profile.json"}], "compressors": ["none", "topk", "int8"]}
+    keys |= {"nccl": {"max_ctas": 2}} | hollow.variables(1, nvswitch=True) | site
+    assert "ranks 0, 1 use the same GPU" in hollow.machine.run(status=3, **keys)
+    hollow.machine.run(NCCL_MULTI_RANK_GPU_ENABLE="1", **keys)
+    assert [(case["status"], "shared_gpu" in case["flags"]) for case in hollow.cases()] == [("ok", True)] * 3
+    assert hollow.machine.result()["environment"]["nccl_transport"] == {"network": "Socket", "paths": ["NET"]}
+
+
+def test_leave_to_share_a_gpu_slows_no_ranks_that_have_their_own(hollow):
+    hollow.run(strategies=["single"], nvswitch=True, NCCL_MULTI_RANK_GPU_ENABLE="1")
+    assert hollow.machine.result()["environment"]["nccl_transport"]["paths"] == ["P2P"]
+
+
 def test_a_variable_that_unblocks_the_communicator_is_named(hollow):
     output = hollow.run(status=3, NCCL_COMM_BLOCKING="0")
     assert "NCCL_COMM_BLOCKING=0" in output and not (hollow.directory / "calls.0").exists()

@@ -66,9 +66,14 @@ def test_a_collective_that_hangs_names_its_usual_cause(machine: Any, trouble: st
     assert "--budget" in outcome and "--timeout" not in outcome
 
 
+@pytest.mark.parametrize("version", ["21903", "22809", "23007"])
+def test_one_gpu_gets_its_sums_with_any_nccl(machine: Any, version: str) -> None:
+    outcome = selftest(machine, "nccl", PTX_NCCL_VERSION=version)["nccl"]
+    assert outcome == "passed: 2 ranks on one GPU get the right sums with none, fp16, bf16, topk, dgc, int8"
+
+
 def test_what_cannot_run_is_skipped_with_its_reason(machine: Any) -> None:
-    steps = selftest(machine, "nccl,convolution", PTX_NCCL_VERSION="22501", PTX_TROUBLE="refused_gpu")
-    assert steps["nccl"].startswith("skipped") and "NCCL 2.30" in steps["nccl"]
+    steps = selftest(machine, "convolution", PTX_TROUBLE="refused_gpu")
     assert steps["convolution"].startswith("skipped") and "ARCH_MISMATCH" in steps["convolution"]
 
 
@@ -93,7 +98,7 @@ SITE = {
 
 @pytest.mark.parametrize("gpus", ["1", "2"])
 def test_the_variables_of_a_site_fail_no_healthy_gpu(machine: Any, gpus: str) -> None:
-    steps = selftest(machine, "streams,nccl,replay", PTX_GPUS=gpus, PTX_NCCL_VERSION="23007", **SITE)
+    steps = selftest(machine, "streams,nccl,replay", PTX_GPUS=gpus, **SITE)
     assert steps["nccl"].endswith("get the right sums with none, fp16, bf16, topk, dgc, int8")
 
 
@@ -102,18 +107,6 @@ def test_the_sums_that_an_algorithm_leaves_are_tested_and_the_others_named(machi
     assert outcome.startswith("passed") and "with none, fp16, bf16; topk" in outcome and "NCCL_ALGO=Tree" in outcome
     outcome = selftest(machine, "nccl", status=3, PTX_GPUS="2", NCCL_ALGO="Tree", PTX_TROUBLE="wrong_sums")["nccl"]
     assert "loses gradients" in outcome
-
-
-@pytest.mark.parametrize(("gpus", "takes_it"), [("1", True), ("2", False)])
-def test_only_a_single_gpu_takes_the_newer_nccl_of_python(machine: Any, gpus: str, takes_it: bool) -> None:
-    library = machine.directory / "python/lib/python3.12/site-packages/nvidia/nccl/lib/libnccl.so.2"
-    library.parent.mkdir(parents=True)
-    (machine.directory / "nccl.c").write_text("int ncclGetVersion(int* version) { *version = 29900; return 0; }")
-    machine.call("cc", "-shared", "-fPIC", "-Wl,-soname,libnccl.so.2", "nccl.c", "-o", library)
-    said = machine.call(
-        machine.program, "selftest", "--only", "devices", PTX_GPUS=gpus, VIRTUAL_ENV=str(machine.directory / "python")
-    )
-    assert ("of Python's packages" in " ".join(said.split())) == takes_it
 
 
 @pytest.mark.parametrize(

@@ -72,9 +72,7 @@ def test_an_old_nccl_is_named_once_with_its_version_and_place(machine):
     assert "NCCL 2.19 or later is needed, found 2.18.5 at /" in line
 
 
-@pytest.mark.parametrize(("version", "enabled"), [("22907", "1"), ("23000", "0")])
-def test_ranks_share_a_gpu_only_where_nccl_can_and_is_told_to(machine, version, enabled):
-    output = machine.run(
-        ranks=[2], status=3, PTX_GPUS="1", PTX_NCCL_VERSION=version, NCCL_MULTI_RANK_GPU_ENABLE=enabled
-    )
+@pytest.mark.parametrize("variables", [{}, {"NCCL_MULTI_RANK_GPU_ENABLE": "0"}], ids=str)
+def test_ranks_share_a_gpu_only_if_they_are_told_to(machine, variables):
+    output = machine.run(ranks=[2], status=3, PTX_GPUS="1", **variables)
     assert "ranks 0, 1 use the same GPU" in output

@@ -6,6 +6,7 @@
 #include "bench/runtime/collective/nccl/nccl_type.hpp"
 #include "bench/runtime/collective/nccl/nccl_watchdog.hpp"
 #include "bench/runtime/collective/nccl/registered_buffer.hpp"
+#include "bench/runtime/collective/nccl/shared_gpus.hpp"
 #include "bench/runtime/collective/nccl/uneven_shards.hpp"
 #include "bench/runtime/collective/nccl_conf.hpp"
 
@@ -15,7 +16,6 @@
 #include <bit>
 #include <cstdlib>
 #include <cstring>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -46,28 +46,6 @@ std::string nccl_name() {
 
 // NCCL 2.27 has windows too, but does not show whether one took effect.
 bool has_windows() { return nccl_version() >= 22800; }
-
-bool may_share_gpus() {
-  constexpr int kSince = 23000;
-  const char* const enabled = std::getenv("NCCL_MULTI_RANK_GPU_ENABLE");
-  return enabled != nullptr && std::strcmp(enabled, "1") == 0 && nccl_version() >= kSince;
-}
-
-// Returns whether ranks share a GPU. That is rejected unless the user has enabled it in NCCL.
-bool check_shared_gpus(const std::vector<std::string>& uuids) {
-  std::map<std::string, std::vector<std::size_t>> ranks_of;
-  for (std::size_t rank = 0; rank < uuids.size(); ++rank) ranks_of[uuids[rank]].push_back(rank);
-  for (const auto& [uuid, ranks] : ranks_of) {
-    if (ranks.size() < 2) continue;
-    if (may_share_gpus()) return true;
-    throw UnsupportedError(fmt::format(
-        "ranks {} use the same GPU {}, where their NCCL kernels would wait for one another and "
-        "need not run at the same time: start no more ranks on a machine than it has GPUs, or one "
-        "rank with an emulated 'link'",
-        fmt::join(ranks, ", "), uuid));
-  }
-  return false;
-}
 
 // The variable overrides a communicator's config. Every launch would then start a thread.
 void check_blocking() {
@@ -370,7 +348,8 @@ std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int 
   const std::string scope = control.numbered(fmt::format("nccl/{}", ranks));
   NcclOptions own = options;
   own.timed_out = control.timeout_flag();
-  const bool shared = check_shared_gpus(exchange(control, scope, ranks, device.gpu().uuid));
+  const bool shared =
+      prepare_shared_gpus(exchange(control, scope, ranks, device.gpu().uuid), control.rank());
   auto communicator =
       std::make_unique<NcclCommunicator>(device, control.rank(), ranks, shared, own);
   communicator->connect(share_id(control, scope));

@@ -40,9 +40,8 @@ struct NcclOptions {
 /// this. Other ranks may call it and get null. It works on the device's streams, one at a time, and
 /// the device must outlive it. An error or a timeout fails the stream and stops NCCL on this rank.
 /// Throws BackendError if the ranks cannot connect. Throws UnsupportedError under
-/// NCCL_COMM_BLOCKING=0, and if ranks share a GPU, unless NCCL is 2.30 or later and
-/// NCCL_MULTI_RANK_GPU_ENABLE=1. The caller must have checked the options with
-/// unsupported_by_nccl().
+/// NCCL_COMM_BLOCKING=0, and if ranks share a GPU, unless NCCL_MULTI_RANK_GPU_ENABLE=1. The caller
+/// must have checked the options with unsupported_by_nccl().
 [[nodiscard]] std::unique_ptr<Communicator> make_nccl_communicator(ControlPlane& control, int ranks,
                                                                    CudaDevice& device,
                                                                    const NcclOptions& options);

@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// Plants the faults that emulated GPUs cannot have, because their streams never run at once.
+// Plants faults that emulated GPUs cannot have, because their streams never run at once and their
+// kernels read no leftovers.
 #include "bench/core/error.hpp"
 #include "bench/device/host/host_device.hpp"
-#include "bench/measure/selftest/device_checks.hpp"
+#include "bench/measure/selftest/kernel_check.hpp"
 #include "bench/measure/selftest/steps.hpp"
+#include "bench/measure/selftest/stream_checks.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
+
+#include <cmath>
+#include <cstring>
+#include <utility>
 
 namespace mergewise::selftest {
 namespace {
@@ -57,6 +63,59 @@ TEST(Selftest, StreamsThatLoseDataOrRunInTurnFail) {
                                                        testing::HasSubstr("did not get the data")));
   EXPECT_THAT([&] { check_stream_concurrency(device); },
               testing::ThrowsMessage<VerificationError>(testing::HasSubstr("nothing can overlap")));
+}
+
+enum class KernelFault { kNone, kRoundsToIntegers, kReadsOwnLeftover, kReadsCallersScratch };
+
+// The CPU's compressor, with a fault in the last gradient of the large bucket that small integers
+// and zeroed memory would both hide.
+class FaultyCompressor final : public StreamCompressor {
+ public:
+  FaultyCompressor(std::unique_ptr<StreamCompressor> right, KernelFault fault)
+      : right_(std::move(right)), fault_(fault) {}
+
+  [[nodiscard]] const Compressor& format() const override { return right_->format(); }
+  void compress(MessageBuffers& bucket, const CompressStep& step, CompressStats& stats,
+                Stream& stream) override {
+    stream.synchronize();
+    if (bucket.gradient.size() > 1000) spoil(const_cast<float&>(bucket.gradient.back()), bucket);
+    right_->compress(bucket, step, stats, stream);
+  }
+  void arrive(MessageBuffers& bucket, Stream& stream) override { right_->arrive(bucket, stream); }
+  void decompress(MessageBuffers& bucket, const CompressStep& step, Stream& stream) override {
+    right_->decompress(bucket, step, stream);
+  }
+
+ private:
+  void spoil(float& value, const MessageBuffers& bucket) {
+    float leftover = 0;
+    if (fault_ == KernelFault::kRoundsToIntegers) value = std::round(value);
+    if (fault_ == KernelFault::kReadsOwnLeftover) leftover = std::exchange(leftover_, value);
+    if (fault_ == KernelFault::kReadsCallersScratch)
+      std::memcpy(&leftover, bucket.scratch.data(), sizeof leftover);
+    if (leftover > 7) value = leftover;
+  }
+
+  std::unique_ptr<StreamCompressor> right_;
+  KernelFault fault_;
+  float leftover_ = 0;
+};
+
+void check_dgc_with(KernelFault fault) {
+  const auto host = make_host_backend();
+  const CompressorSpec spec = compressor_spec("dgc");
+  FaultyCompressor compressor(host->make_compressor(spec), fault);
+  check_compressor(*host, spec, {.compressor = &compressor}, 5003);
+}
+
+TEST(Selftest, KernelsThatAreRightOnlyOnIntegersOrInCleanMemoryFail) {
+  EXPECT_NO_THROW(check_dgc_with(KernelFault::kNone));
+  for (const KernelFault fault : {KernelFault::kRoundsToIntegers, KernelFault::kReadsOwnLeftover,
+                                  KernelFault::kReadsCallersScratch}) {
+    EXPECT_THAT([&] { check_dgc_with(fault); },
+                testing::ThrowsMessage<VerificationError>(
+                    testing::HasSubstr("compressor 'dgc' on normal gradients")));
+  }
 }
 
 TEST(Selftest, AReplayMustHideSomething) {
