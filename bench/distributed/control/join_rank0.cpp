@@ -10,12 +10,15 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 namespace mergewise::detail {
 namespace {
 
 constexpr Stamp kSecond = 1'000'000'000;
 constexpr Stamp kRetryInterval = 50'000'000;
+// All ranks knock at all hosts, so a larger job does that less often.
+constexpr Stamp kPauseForEachHost = 5'000'000;
 
 /// Waits for the next message. Returns nullopt if the peer closes or sends malformed data, if
 /// `until` is reached, or if a stop is requested.
@@ -42,7 +45,8 @@ class RendezvousClient {
         network_(network),
         timeout_ns_(network.timeout_ns),
         until_(now() + static_cast<Stamp>(network.timeout_ns)),
-        warn_at_(now() + std::min(kMaxStartSkew, static_cast<Stamp>(network.timeout_ns / 4))) {
+        warn_at_(now() + std::min(kMaxStartSkew, static_cast<Stamp>(network.timeout_ns / 4))),
+        widen_at_(now() + std::min(kSecond, static_cast<Stamp>(network.timeout_ns / 4))) {
     try {
       own_ = own_addresses(network);
     } catch (const InputError& error) {
@@ -97,19 +101,43 @@ class RendezvousClient {
         if (now() >= until_) break;
         if (auto channel = handshake(endpoint)) return std::move(*channel);
       }
+      if (auto channel = try_all_hosts()) return std::move(*channel);
       if (rendezvous_.kind == Rendezvous::Kind::kTcp) check_address(endpoints);
+      const Stamp pause = kRetryInterval + kPauseForEachHost * std::ssize(all_hosts_);
       std::vector<pollfd> none;
-      poll_until(none, std::min(until_, now() + kRetryInterval));
+      poll_until(none, std::min(until_, now() + pause));
     }
     if (!hello_.problem.empty()) {
       throw InputError(
           fmt::format("rank {} on {}: {}", hello_.rank, hello_.host.name, hello_.problem));
     }
     throw BackendError(
-        fmt::format("rank {} found no rank 0 at the rendezvous {} within {} ({}). Was rank 0 "
+        fmt::format("rank {} found no rank 0 at the rendezvous {}{} within {} ({}). Was rank 0 "
                     "started, with the same rendezvous, and can this host reach it? A firewall "
                     "must leave that port open.",
-                    hello_.rank, describe(rendezvous_), human_time(timeout_ns_), reason_));
+                    hello_.rank, describe(rendezvous_),
+                    all_hosts_.empty() ? "" : " or on the job's other hosts",
+                    human_time(timeout_ns_), reason_));
+  }
+
+  std::optional<Channel> try_all_hosts() {
+    if (rendezvous_.list_all_hosts && now() >= widen_at_) {
+      for (const std::string& host : std::exchange(rendezvous_.list_all_hosts, nullptr)()) {
+        try {
+          all_hosts_.append_range(resolve(host, rendezvous_.port));
+        } catch (const BackendError& error) {
+          reason_ = error.what();  // Rank 0 may be on another one.
+        }
+      }
+    }
+    for (const Endpoint& endpoint : all_hosts_) {
+      if (now() >= until_ || should_stop(rendezvous_)) break;
+      auto channel = handshake(endpoint);
+      if (!channel) continue;
+      rendezvous_.host = endpoint.host();  // for later messages
+      return channel;
+    }
+    return std::nullopt;
   }
 
   void check_address(const std::vector<Endpoint>& endpoints) {
@@ -176,6 +204,8 @@ class RendezvousClient {
   Nanoseconds timeout_ns_;
   Stamp until_;
   Stamp warn_at_;
+  Stamp widen_at_;
+  std::vector<Endpoint> all_hosts_;  // empty before `widen_at_`
   WrongHostListener wrong_host_listener_;
   std::vector<LocalAddress> own_;
   Hello hello_;

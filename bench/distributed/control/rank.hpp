@@ -63,6 +63,9 @@ struct Rendezvous {
   ConfigFingerprint fingerprint{};  ///< the rendezvous fails if a rank's differs from rank 0's
   std::function<void(const std::string&)> log{};  ///< prints notes while ranks wait
   std::function<bool()> stop_requested{};         ///< returns true to abort the wait
+  /// If it is set, rank 0 may be on any of the hosts that it returns. It may be slow, so a rank calls
+  /// it only once, and only if rank 0 has not answered at the hosts above.
+  std::function<std::vector<std::string>()> list_all_hosts{};
 };
 /// Parses "file:DIR" or "tcp:HOST:PORT". Throws InputError for anything else.
 [[nodiscard]] Rendezvous parse_rendezvous(const std::string& text);

@@ -115,6 +115,23 @@ Rendezvous at_master(const std::string& host, const std::string& port, const Ran
   return rendezvous;
 }
 
+// Since Slurm 26.05, tasks are numbered in the order of the switches, but nodes are listed by name.
+// Only rank 0 knows its node. The others expect it on the first one, and ask the controller for the
+// rest only if it is not there.
+std::optional<Rendezvous> at_node_of_rank_0(
+    int port, const RankIdentity& identity, const VariableLookup& environment,
+    const std::function<std::string(const std::string&)>& address_of) {
+  const std::string list = environment("SLURM_STEP_NODELIST").value_or("");
+  const std::vector<std::string> nodes = node_names(list);
+  if (nodes.empty()) return std::nullopt;
+  const std::string own = environment("SLURMD_NODENAME").value_or("");
+  const bool knows_the_node = identity.rank == 0 && std::ranges::contains(nodes, own);
+  Rendezvous rendezvous{Rendezvous::Kind::kTcp, "",
+                        address_of(knows_the_node ? own : nodes.front()), port};
+  if (nodes.size() > 1) rendezvous.list_all_hosts = [list] { return node_addresses(list); };
+  return rendezvous;
+}
+
 }  // namespace
 
 std::optional<Rendezvous> default_rendezvous(
@@ -133,11 +150,11 @@ std::optional<Rendezvous> default_rendezvous(
         environment("PMIX_SERVER_TMPDIR").value_or(environment("TMPDIR").value_or("/tmp"));
     return Rendezvous{Rendezvous::Kind::kFile, directory, "", 0};
   }
+  if (!mpirun) return at_node_of_rank_0(port, identity, environment, address_of);
   // Under mpirun a step is that of its daemons, and may leave out the node of rank 0.
-  const auto nodes = environment(mpirun ? "SLURM_JOB_NODELIST" : "SLURM_STEP_NODELIST");
-  std::vector<std::string> hosts =
-      mpirun ? hosts_of_mpirun(environment) : std::vector<std::string>{};
-  if (nodes) hosts.insert(hosts.begin(), address_of(first_node(*nodes)));
+  const auto nodes = node_names(environment("SLURM_JOB_NODELIST").value_or(""));
+  std::vector<std::string> hosts = hosts_of_mpirun(environment);
+  if (!nodes.empty()) hosts.insert(hosts.begin(), address_of(nodes.front()));
   if (hosts.empty()) return std::nullopt;
   Rendezvous rendezvous{Rendezvous::Kind::kTcp, "", hosts.front(), port};
   rendezvous.other_hosts.assign(hosts.begin() + 1, hosts.end());

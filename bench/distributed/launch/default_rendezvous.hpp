@@ -17,7 +17,7 @@ namespace mergewise {
 /// - under mpirun on one host, a file in its temporary directory;
 /// - under mpirun on several, the first node of the Slurm job around it, mpirun's own host, and
 ///   the first other one where Open MPI names it;
-/// - under srun, the first node of the step.
+/// - under srun, rank 0's own node. The other ranks try the step's first node, and then all.
 /// `address_of` returns the address of a Slurm node. Throws InputError for an invalid MASTER_PORT.
 [[nodiscard]] std::optional<Rendezvous> default_rendezvous(
     const RankIdentity& identity, const VariableLookup& environment,

@@ -8,36 +8,71 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <sstream>
 
 namespace mergewise {
 namespace {
 
 constexpr Stamp kScontrolLimit = 10'000'000'000;
 
+// Returns the numbers of "07-09,12", with their leading zeros.
+std::vector<std::string> numbers_in(const std::string& ranges) {
+  std::vector<std::string> numbers;
+  std::istringstream list(ranges);
+  for (std::string range; std::getline(list, range, ',');) {
+    const std::string first = range.substr(0, range.find('-'));
+    const int last = std::atoi(range.substr(range.find('-') + 1).c_str());
+    for (long number = std::atoi(first.c_str()); number <= last; ++number)
+      numbers.push_back(fmt::format("{:0{}}", number, first.size()));
+  }
+  return numbers;
+}
+
+// A name may have several brackets, as "r[2,4]n[01-16]" has.
+void append_expanded(std::vector<std::string>& names, const std::string& pattern) {
+  const std::size_t open = pattern.find('[');
+  if (open == std::string::npos) return names.push_back(pattern);
+  const std::size_t close = std::min(pattern.find(']', open), pattern.size());
+  const std::string rest = pattern.substr(std::min(close + 1, pattern.size()));
+  for (const std::string& number : numbers_in(pattern.substr(open + 1, close - open - 1)))
+    append_expanded(names, pattern.substr(0, open).append(number).append(rest));
+}
+
 }  // namespace
 
-std::string first_node(const std::string& node_list) {
-  std::string name;
-  for (std::size_t i = 0; i < node_list.size() && node_list[i] != ','; ++i) {
-    if (node_list[i] != '[') {
-      name += node_list[i];
-      continue;
+std::vector<std::string> node_names(const std::string& node_list) {
+  std::vector<std::string> names;
+  for (std::size_t begin = 0, end = 0; begin < node_list.size(); begin = ++end) {
+    for (bool in_brackets = false; end < node_list.size(); ++end) {
+      if (node_list[end] == ',' && !in_brackets) break;
+      in_brackets = node_list[end] == '[' || (in_brackets && node_list[end] != ']');
     }
-    name += node_list.substr(i + 1, node_list.find_first_of("-,]", i) - i - 1);
-    i = std::min(node_list.find(']', i), node_list.size());
+    append_expanded(names, node_list.substr(begin, end - begin));
   }
-  return name;
+  return names;
 }
 
-std::string node_address(const std::string& node) {
-  constexpr std::string_view kKey = "NodeAddr=";
-  const std::string text =
-      run_program_as_child({"scontrol", "show", "node", node}, {now() + kScontrolLimit}).output;
-  const std::size_t key = text.find(kKey);
-  if (key == std::string::npos) return node;
-  const std::size_t begin = key + kKey.size();
-  return text.substr(begin, text.find_first_of(" \n", begin) - begin);
+std::vector<std::string> node_addresses(const std::string& node_list) {
+  std::istringstream shown(
+      run_program_as_child({"scontrol", "show", "node", node_list}, {now() + kScontrolLimit})
+          .output);
+  std::map<std::string, std::string> address_of;
+  std::string node;
+  for (std::string word; shown >> word;) {
+    const std::string value = word.substr(word.find('=') + 1);
+    if (word.starts_with("NodeName=")) node = value;
+    if (word.starts_with("NodeAddr=")) address_of.emplace(node, value);
+  }
+  std::vector<std::string> addresses = node_names(node_list);
+  for (std::string& name : addresses) {
+    if (const auto found = address_of.find(name); found != address_of.end()) name = found->second;
+  }
+  return addresses;
 }
+
+std::string node_address(const std::string& node) { return node_addresses(node).at(0); }
 
 bool is_batch_script_of_several_nodes(const VariableLookup& environment) {
   // A script may set ENVIRONMENT for its own purposes. The shell of salloc has no task's number,

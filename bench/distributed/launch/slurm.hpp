@@ -20,11 +20,14 @@ namespace mergewise {
 /// step or to an interactive shell.
 [[nodiscard]] bool is_batch_script_of_several_nodes(const VariableLookup& environment);
 
-/// Returns the first node of a Slurm node list, such as "n07" for "n[07-09,12],gpu3".
-[[nodiscard]] std::string first_node(const std::string& node_list);
+/// Returns the nodes of a Slurm node list, such as "n08", "n09" and "gpu3" for "n[08-09],gpu3".
+[[nodiscard]] std::vector<std::string> node_names(const std::string& node_list);
 
-/// Returns the NodeAddr from `scontrol show node`, since a node's name need not resolve. Returns
-/// the name itself if scontrol is missing, as in a container, or does not answer in ten seconds.
+/// Returns each node's NodeAddr from one `scontrol show node`, since its name need not resolve.
+/// Returns the name itself if scontrol is missing, as in a container, or does not answer in ten
+/// seconds.
+[[nodiscard]] std::vector<std::string> node_addresses(const std::string& node_list);
+/// The same for a single node.
 [[nodiscard]] std::string node_address(const std::string& node);
 
 }  // namespace mergewise

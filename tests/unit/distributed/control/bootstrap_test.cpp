@@ -226,6 +226,21 @@ TEST_F(Bootstrap, WorksAtTheSecondOfALaunchersAddresses) {
   });
 }
 
+TEST_F(Bootstrap, FindsRank0OnAnyHostOfTheJobAndListsThemOnce) {
+  const int port = free_port();
+  int listings = 0;
+  run_threads(2, [&](int rank) {
+    Rendezvous place{Rendezvous::Kind::kTcp, "", rank == 0 ? "127.0.0.3" : "127.0.0.2", port};
+    place.list_all_hosts = [&] {
+      ++listings;
+      return std::vector<std::string>{"127.0.0.2", "", "127.0.0.3", "127.0.0.4"};
+    };
+    EXPECT_EQ(ControlPlane::connect(identity_of(rank, 2), place, on_loopback(), nullptr)->size(),
+              2);
+  });
+  EXPECT_EQ(listings, 1);
+}
+
 TEST_F(Bootstrap, ADirectoryThatCannotBeMadeIsAnErrorOfTheInput) {
   std::ofstream(directory_.path() / "file") << "no directory";
   rendezvous_.directory = directory_.path().string() + "/file/below";

@@ -87,8 +87,12 @@ TEST(Job, OfRanksInStepsOfTheirOwnIsNotTheStep) {
   EXPECT_EQ(place(by_hand).host, "");
 }
 
-TEST(DefaultRendezvous, UnderSrunIsTheFirstNodeOfTheStep) {
-  EXPECT_EQ(place(srun()).host, "n2.example");
+TEST(DefaultRendezvous, UnderSrunIsTheNodeOfRank0WhichTheOthersLookFor) {
+  const Variables on_second_node = over({{"SLURMD_NODENAME", "n3"}}, srun());
+  EXPECT_EQ(place(over({{"SLURM_PROCID", "0"}}, on_second_node)).host, "n3.example");
+  EXPECT_EQ(place(on_second_node).host, "n2.example");
+  EXPECT_TRUE(place(on_second_node).list_all_hosts);
+  EXPECT_FALSE(place(over({{"SLURM_STEP_NODELIST", "n3"}}, on_second_node)).list_all_hosts);
 }
 
 TEST(DefaultRendezvous, JobsAndStepsInARowHavePortsOfTheirOwn) {
@@ -161,12 +165,15 @@ TEST(DefaultRendezvous, MasterAddrBeatsTheLauncher) {
   EXPECT_EQ(place(over({{"MASTER_PORT", "1234"}}, named)).port, 1234);
 }
 
-TEST(Slurm, TheFirstNodeIsReadFromEveryFormOfList) {
-  EXPECT_EQ(first_node("n1"), "n1");
-  EXPECT_EQ(first_node("gpu-a,n[1-2]"), "gpu-a");
-  EXPECT_EQ(first_node("n[07-09,12],gpu3"), "n07");
-  EXPECT_EQ(first_node("r[2,4]n[01-16]-ib"), "r2n01-ib");
-  EXPECT_EQ(first_node("n[3"), "n3");
+TEST(Slurm, TheNodesAreReadFromEveryFormOfList) {
+  using testing::ElementsAre;
+  EXPECT_THAT(node_names(""), ElementsAre());
+  EXPECT_THAT(node_names("n1"), ElementsAre("n1"));
+  EXPECT_THAT(node_names("gpu-a,n[9-10]"), ElementsAre("gpu-a", "n9", "n10"));
+  EXPECT_THAT(node_names("n[08-10,012],gpu3"), ElementsAre("n08", "n09", "n10", "n012", "gpu3"));
+  EXPECT_THAT(node_names("r[2,4]n[01-02]-ib"),
+              ElementsAre("r2n01-ib", "r2n02-ib", "r4n01-ib", "r4n02-ib"));
+  EXPECT_THAT(node_names("n[3"), ElementsAre("n3"));
 }
 
 TEST(Slurm, TheLineForSrunStartsNoLocalRanks) {
