@@ -29,6 +29,8 @@ out=out/${SLURM_JOB_ID:?submit this script with sbatch}
 # The first failure ends all ranks. --wait=0 lets rank 0 write the report after the others have exited. Some versions of
 # srun do not inherit --cpus-per-task.
 launch=(srun --kill-on-bad-exit --wait=0 --cpus-per-task="${SLURM_CPUS_PER_TASK:-2}")
+# has_line FILE PATTERN: a check prints text or JSON, and srun may put the task's number before each line.
+has_line() { grep -Eqs "^ *([0-9]+: +)?($2)" "$1"; }
 
 mkdir -p "$out"
 mergewise version | tee "$out/version.txt"
@@ -46,10 +48,15 @@ fi
 # A check without a verdict ends the job. After a finding the job still measures, since it may have queued for hours.
 checked=0
 "${launch[@]}" mergewise check "${options[@]}" | tee "$out/check.txt" || checked=$?
-grep -q '^Verdict: ' "$out/check.txt" || exit "$checked"
+if [ "$checked" != 0 ] && ! has_line "$out/check.txt" 'Verdict: |"fine": false'; then exit "$checked"; fi
 
 status=0
 "${launch[@]}" mergewise run "$config" "${run_options[@]}" || status=$?
+# A run also succeeds if it only prints its help or its plan. A result is this job's if it is resumed or new.
+if [ "$status" = 0 ] && ! [[ -f $out/result.json && ($resumes = 1 || $out/result.json -nt $out/version.txt) ]]; then
+  echo "Nothing was measured: leave out options such as --help and --dry-run" >&2
+  exit 2
+fi
 
 # A run that failed or was stopped keeps its finished cases, but may have written no report.
 if [ -f "$out/result.json" ] && [ ! -f "$out/report.html" ]; then
@@ -59,7 +66,7 @@ if [ "$checked" != 0 ]; then
   echo "Do not trust these times: the check found something to fix, see $out/check.txt" >&2
   exit 3
 fi
-if grep -qs '^Fix: ' "$out/earlier-checks.txt"; then
+if has_line "$out/earlier-checks.txt" 'Fix: |"fine": false'; then
   echo "Do not trust the kept times: an earlier check found something to fix, see $out/earlier-checks.txt" >&2
   exit 3
 fi

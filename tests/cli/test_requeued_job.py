@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""examples/cluster/benchmark.sbatch keeps the finished cases of a job that Slurm starts again."""
+"""examples/cluster/benchmark.sbatch benchmarks or fails, and keeps the finished cases of a requeued job."""
 
 import json
 import os
@@ -70,8 +70,42 @@ def test_a_job_keeps_only_its_own_cases(job: Job, options: list[str], variables:
     assert not keeps or "second" in (job.out / "report.html").read_text()
 
 
-def test_a_finding_on_the_earlier_nodes_still_fails_the_job(job: Job) -> None:
-    (job.out / "check.txt").write_text("Fix: a link is slow\nVerdict: 1 thing to fix.\n")
+FINDINGS = {
+    "text": "Fix: a link is slow\nVerdict: 1 thing to fix.\n",
+    "labeled": " 0: Fix: a link is slow\n 0: Verdict: 1 thing to fix.\n",
+    "json": '{\n  "fine": false\n}\n',
+    "labeled json": '0: {\n0:   "fine": false\n0: }\n',
+}
+
+
+@pytest.mark.parametrize(
+    ("options", "redirection"),
+    [(["--json"], ""), ([], "| sed 's/^/0: /'"), ([], ">/dev/null")],
+    ids=["json", "SLURM_LABELIO", "SRUN_OUTPUT"],
+)
+def test_a_job_benchmarks_whatever_its_check_prints(job: Job, options: list[str], redirection: str) -> None:
+    (job.directory / "srun").write_text(SRUN.replace('exec "$@"', f'"$@" {redirection}'))
+    done = job.start(*options)
+    assert done.returncode == 0 and len(job.samples()) == 2, done.stderr
+
+
+def test_a_job_that_measures_nothing_fails_even_beside_an_old_result(job: Job) -> None:
+    done = job.start("--help")
+    assert done.returncode == 2 and "Nothing was measured" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("printed", "cases"), [*((text, 2) for text in FINDINGS.values()), ("", 1)], ids=[*FINDINGS, "crash"]
+)
+def test_a_job_measures_after_a_finding_but_not_after_a_crash(job: Job, printed: str, cases: int) -> None:
+    (job.directory / "printed").write_text(printed)
+    (job.directory / "srun").write_text(SRUN.replace("exec", '[ "$2" != check ] || { cat printed; exit 3; }\nexec'))
+    assert job.start().returncode == 3 and len(job.samples()) == cases
+
+
+@pytest.mark.parametrize("form", FINDINGS)
+def test_a_finding_on_the_earlier_nodes_still_fails_the_job(job: Job, form: str) -> None:
+    (job.out / "check.txt").write_text(FINDINGS[form])
     for restarts in ("1", "2"):
         done = job.start(SLURM_RESTART_COUNT=restarts)
         assert done.returncode == 3 and "Do not trust the kept times" in done.stderr
