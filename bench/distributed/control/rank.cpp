@@ -12,6 +12,7 @@
 #include <array>
 #include <charconv>
 #include <cstdint>
+#include <cstdlib>
 #include <string_view>
 
 namespace mergewise {
@@ -223,6 +224,14 @@ bool inside_srun(const VariableLookup& environment) {
   constexpr std::int64_t kFirstReservedStep = 0xfffffff0;
   const auto number = parse_integer(*step);
   return number && *number >= 0 && *number < kFirstReservedStep;
+}
+
+// That option shows a task only the GPUs near its CPUs, so two local ranks can pick the same one
+// although the node has enough. A task's variables need not show that it was given.
+std::string slurm_binding_advice() {
+  if (std::getenv("SLURM_JOB_ID") == nullptr) return "";
+  return "; if the node has enough GPUs, leave out Slurm's --gpu-bind=closest, which gives several "
+         "tasks the same ones";
 }
 
 RankIdentity find_identity(const RankFlags& flags, const VariableLookup& variables) {

@@ -47,6 +47,9 @@ struct RankFlags {
 /// True in a task that srun started, and in whatever that task starts.
 [[nodiscard]] bool inside_srun(const VariableLookup& environment);
 
+/// Returns a clause that ends the remedy for ranks that share a GPU, or "" outside a Slurm job.
+[[nodiscard]] std::string slurm_binding_advice();
+
 /// The settings that must be equal on all ranks. It maps the name of each setting, as an error
 /// message shows it, to a short form of its value.
 using ConfigFingerprint = std::map<std::string, std::string>;
@@ -63,8 +66,8 @@ struct Rendezvous {
   ConfigFingerprint fingerprint{};  ///< the rendezvous fails if a rank's differs from rank 0's
   std::function<void(const std::string&)> log{};  ///< prints notes while ranks wait
   std::function<bool()> stop_requested{};         ///< returns true to abort the wait
-  /// If it is set, rank 0 may be on any of the hosts that it returns. It may be slow, so a rank calls
-  /// it only once, and only if rank 0 has not answered at the hosts above.
+  /// If it is set, rank 0 may be on any of the hosts that it returns. It may be slow, so a rank
+  /// calls it only once, and only if rank 0 has not answered at the hosts above.
   std::function<std::vector<std::string>()> list_all_hosts{};
 };
 /// Parses "file:DIR" or "tcp:HOST:PORT". Throws InputError for anything else.

@@ -75,4 +75,8 @@ def test_an_old_nccl_is_named_once_with_its_version_and_place(machine):
 @pytest.mark.parametrize("variables", [{}, {"NCCL_MULTI_RANK_GPU_ENABLE": "0"}], ids=str)
 def test_ranks_share_a_gpu_only_if_they_are_told_to(machine, variables):
     output = machine.run(ranks=[2], status=3, PTX_GPUS="1", **variables)
-    assert "ranks 0, 1 use the same GPU" in output
+    assert "ranks 0, 1 use the same GPU" in output and "--gpu-bind" not in output
+
+
+def test_under_slurm_a_shared_gpu_names_the_binding_that_causes_it(machine):
+    assert "--gpu-bind=closest" in machine.run(ranks=[2], status=3, PTX_GPUS="1", SLURM_JOB_ID="7")

@@ -2,6 +2,7 @@
 #include "bench/runtime/collective/nccl/shared_gpus.hpp"
 
 #include "bench/core/error.hpp"
+#include "bench/distributed/control/rank.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -31,8 +32,9 @@ bool prepare_shared_gpus(std::span<const std::string> uuids, int rank) {
   if (!may_share_gpus()) {
     throw UnsupportedError(
         fmt::format("ranks {} use the same GPU {}, where their NCCL kernels would wait for one "
-                    "another and need not run at the same time: start no more ranks on a machine than it has GPUs, or one rank with an emulated 'link'",
-                    fmt::join(shared->second, ", "), shared->first));
+                    "another and need not run at the same time: start no more ranks on a machine "
+                    "than it has GPUs, or one rank with an emulated 'link'{}",
+                    fmt::join(shared->second, ", "), shared->first, slurm_binding_advice()));
   }
   // NCCL refuses a shared GPU only within one host, and NCCL_HOSTID replaces a host's identity. It
   // reads that once, for a rank's first communicator. So the first rank on each GPU keeps its true
