@@ -133,8 +133,7 @@ install_python_packages() {
   if ! [ -x .venv/bin/python ] || ! [ "$(.venv/bin/python -c 'import sys; print(sys.prefix)')" = "$PWD/.venv" ]; then
     "$python" -m venv --clear .venv
   fi
-  # The variable leaves the binary out. The pip of Ubuntu 22.04 has no --config-settings for that.
-  SKBUILD_WHEEL_CMAKE=false .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile ".$extra"
+  .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile --config-settings=wheel.cmake=false ".$extra"
   # This script has no binary behind it, and on PATH it would come before the built program.
   rm .venv/bin/mergewise
   # The packages' own tests are half of their code. A module that does not compile is no error, as it is none for pip.

@@ -301,19 +301,6 @@ nccl_versions_part() {
     MERGEWISE_NCCL_DIRECTORY=$directory/nvidia/nccl/lib python_tests nccl_versions tests/emulation/cli/test_real_nccl.py
   done
 }
-# selftest PART: runs the self-test of the preset with that name.
-selftest() {
-  if counted "$1" "build/$1/bin/mergewise" selftest; then
-    report "$1" 0 "the self-test passed"
-  else
-    report "$1" 1 "FAILED: the self-test"
-  fi
-}
-oldest_part() {
-  built oldest ci/conda.sh build/oldest-env ci/support/environment-oldest.yml || return
-  built oldest ci/build.sh oldest || return
-  selftest oldest
-}
 newest_part() {
   local gloo=${FETCHCONTENT_SOURCE_DIR_GLOO:-}
   if [ -z "$gloo${GITHUB_ACTIONS:-}" ]; then
@@ -322,7 +309,11 @@ newest_part() {
   fi
   built newest ci/conda.sh build/newest-env environment.yml || return
   PATH=$PWD/build/newest-env/bin:$PATH FETCHCONTENT_SOURCE_DIR_GLOO=$gloo built newest ci/build.sh newest || return
-  selftest newest
+  if counted newest build/newest/bin/mergewise selftest; then
+    report newest 0 "the self-test passed"
+  else
+    report newest 1 "FAILED: the self-test"
+  fi
 }
 arm_part() {
   built arm ci/support/arm_libraries.sh build/arm-libraries || return
@@ -354,7 +345,7 @@ quick_part() {
 
 extended=(slow gpu integration asan tsan headers)
 nightly=(commands kernels contended training models sequences cuda_torch newest_torch asan_cli asan_cli_rest asan_slow
-         asan_extended asan_diagnose asan_rates asan_long fuzz cuda12 nccl_versions oldest newest arm no_cuda
+         asan_extended asan_diagnose asan_rates asan_long fuzz cuda12 nccl_versions newest arm no_cuda
          portable_wheel)
 if [ "${1:-}" = changed ]; then
   selection=$(python3 ci/changed.py "${@:2}") || exit
@@ -389,7 +380,7 @@ runs() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 
 needs=--cpu-tests
 for part in "${parts[@]}"; do
-  if [[ $part != @(cpu|slow|quick|oldest|newest|arm|no_cuda) ]]; then needs=--tests; fi
+  if [[ $part != @(cpu|slow|quick|newest|arm|no_cuda) ]]; then needs=--tests; fi
 done
 if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in

@@ -47,7 +47,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [commands, kernels, contended, training, models, sequences, cuda_torch, newest_torch, asan_cli, asan_cli_rest, asan_slow, asan_extended, asan_diagnose, asan_rates, asan_long, fuzz, cuda12, nccl_versions, oldest, newest, arm, no_cuda, portable_wheel]
+        part: [commands, kernels, contended, training, models, sequences, cuda_torch, newest_torch, asan_cli, asan_cli_rest, asan_slow, asan_extended, asan_diagnose, asan_rates, asan_long, fuzz, cuda12, nccl_versions, newest, arm, no_cuda, portable_wheel]
         exclude: ${{ fromJSON(needs.due.outputs.passed_parts) }}
     env:
       CCACHE_DIR: /var/cache/ccache
@@ -67,7 +67,7 @@ jobs:
       # These parts need nvcc or NVTX. An `include` of the matrix would bring them back after they were excluded.
       - run: |
           case ${{ matrix.part }} in
-            commands | kernels | contended | nccl_versions | oldest) ci/with_cuda.sh ci/test.sh ${{ matrix.part }} ;;
+            commands | kernels | contended | nccl_versions) ci/with_cuda.sh ci/test.sh ${{ matrix.part }} ;;
             *) ci/test.sh ${{ matrix.part }} ;;
           esac
       - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5

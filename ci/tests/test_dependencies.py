@@ -52,9 +52,9 @@ def module(yaml, blas, hwloc):
 
 @pytest.mark.parametrize("variables", [{"CMAKE_PREFIX_PATH": ""}, {"CPATH": "include"}])
 def test_a_module_is_used_unless_it_is_too_old(tmp_path, variables):
-    said, rules = configure(tmp_path, module("0.6.3", "0.3.3", "1.11"), **variables)
+    said, rules = configure(tmp_path, module("0.6.3", "0.3.20", "2.7"), **variables)
     assert not rules
-    for need in ("yaml-cpp 0.7 or later (found 0.6.3)", "OpenBLAS 0.3.15 or later", "hwloc 2.2 or later"):
+    for need in ("yaml-cpp 0.7 or later (found 0.6.3)", "OpenBLAS 0.3.21 or later", "hwloc 2.9 or later"):
         assert need in said
     said, rules = configure(tmp_path, module("0.8.0", "0.3.26", "2.11"), **variables)
     used = "YAML_OF_THE_MODULE", "module/include/openblas", "module/lib64/libhwloc.so"

@@ -22,8 +22,7 @@ def stubbed(repository):
         "ci/build.sh": 'echo "built $*"\n',
         "ci/lint.sh": 'echo "lint: $* ok"\n',
         "ci/conda.sh": 'echo "conda $*"\n',
-        **dict.fromkeys(("ci/packaging/debian_gloo.sh", "ci/support/arm_libraries.sh", "build/oldest/bin/mergewise",
-                         "build/newest/bin/mergewise"), "true\n"),
+        **dict.fromkeys(("ci/packaging/debian_gloo.sh", "ci/support/arm_libraries.sh", "build/newest/bin/mergewise"), "true\n"),
         "ci/without_cuda.sh": 'echo "hidden $*" >>hidden; echo "test: took 9 s"\n',
         "tests/fuzz/fuzz.py": 'echo "fuzz: all found nothing"\n',
         **{f"build/release/bin/unit_{name}": 'echo "[  PASSED  ] 3 tests."\n'
@@ -60,7 +59,7 @@ def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, 
     assert done.returncode == 0, done.stderr
     *runners, skipped, _ = summary(done)
     assert {part for part, _ in runners} == parts and skipped == ["skipped", "0"]
-    assert {line for part, line in runners if part not in ("no_cuda", "headers", "oldest", "newest", "fuzz")} == {
+    assert {line for part, line in runners if part not in ("no_cuda", "headers", "newest", "fuzz")} == {
         "100% tests passed, 0 tests failed out of 7", "5 passed in 0.10s"}
     assert f"setup --describe {needs}\nsetup {needs}\n" in done.stdout
 
@@ -73,7 +72,7 @@ def test_a_tier_runs_its_parts_and_installs_only_what_they_need(stubbed, asked, 
      ["cpu", "1 failed in 1s"]),
     ("ci/build.sh", '[ "$1" != tsan ]\n', ["tsan", "FAILED: the build"]),
     ("ci/build.sh", '[ "$2" != cpu_tests ]\n', ["cpu", "FAILED: the build"]),
-    ("build/oldest/bin/mergewise", "exit 3\n", ["oldest", "FAILED: the self-test"]),
+    ("build/newest/bin/mergewise", "exit 3\n", ["newest", "FAILED: the self-test"]),
     ("ci/conda.sh", "false\n", ["cuda12", "FAILED: the build"]),
     ("ci/without_cuda.sh", 'echo "test: took 9 s"; echo "test: FAILED"; exit 1\n', ["no_cuda", "test: FAILED"]),
     ("ci/lint.sh", 'echo "lint: headers FAILED"; exit 1\n', ["headers", "lint: headers FAILED"]),
