@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Gives the target mergewise_gloo: the distribution's Gloo (libgloo-dev) where there is one, else the same revision
+# Gives the target mergewise_gloo: the distribution's Gloo (libgloo-dev) where there is one, else a pinned revision
 # built from source. FETCHCONTENT_SOURCE_DIR_GLOO, also as an environment variable, names a copy of that source.
 if(NOT "$ENV{FETCHCONTENT_SOURCE_DIR_GLOO}" STREQUAL "")
   get_filename_component(gloo_copy "$ENV{FETCHCONTENT_SOURCE_DIR_GLOO}" ABSOLUTE BASE_DIR ${PROJECT_SOURCE_DIR})
@@ -22,20 +22,11 @@ if(NOT Gloo_FOUND)
   set(GLOO_INSTALL OFF CACHE BOOL "" FORCE)
   set(GLOO_STATIC_OR_SHARED STATIC CACHE STRING "" FORCE)
   FetchContent_Declare(gloo
-    GIT_REPOSITORY https://github.com/facebookincubator/gloo.git
-    GIT_TAG 5b143513263133af2b95547e97c07cebeb72bf72
+    GIT_REPOSITORY https://github.com/pytorch/gloo.git
+    GIT_TAG a6989692a038ea5c8758bf49d15373373f885dca
     GIT_SUBMODULES "")
-  set(CMAKE_POLICY_VERSION_MINIMUM 3.5)  # Gloo asks for the policies of CMake 2.8, which CMake 4 has dropped.
   FetchContent_MakeAvailable(gloo)
-  unset(CMAKE_POLICY_VERSION_MINIMUM)
   set_target_properties(gloo PROPERTIES UNITY_BUILD OFF)  # Gloo does not support unity builds.
-  # It relies on headers that libstdc++ 12 and later no longer include transitively.
-  target_compile_options(gloo PRIVATE "SHELL:-include array" "SHELL:-include cstdint")
-  # Its query of an interface's speed has a flexible array in the middle of a struct, which g++ 16 rejects. For an old
-  # kernel it uses a simpler query, so it is told that it has one. Gloo only prints that speed.
-  file(CONFIGURE OUTPUT ${gloo_BINARY_DIR}/old_kernel/linux/version.h
-       CONTENT "#define LINUX_VERSION_CODE 0\n#define KERNEL_VERSION(major, minor, patch) 1\n")
-  target_include_directories(gloo PRIVATE ${gloo_BINARY_DIR}/old_kernel)
   target_include_directories(mergewise_gloo SYSTEM INTERFACE ${gloo_SOURCE_DIR} ${gloo_BINARY_DIR})
   install(FILES ${gloo_SOURCE_DIR}/LICENSE DESTINATION share/licenses RENAME gloo)
 endif()

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Unpacks the distribution's source package of Gloo, for FETCHCONTENT_SOURCE_DIR_GLOO where GitHub is out of reach. That of
-# Debian 12 is the pinned revision. If the mirror lacks it, Debian 13's later one is taken. apt's own lists stay as they are.
+# Unpacks Debian 14's source package of Gloo, for FETCHCONTENT_SOURCE_DIR_GLOO where GitHub is out of reach. It may be older
+# than the pinned revision. Those of earlier releases do not build with CMake 4. apt's own lists stay as they are.
 # Usage: ci/packaging/debian_gloo.sh DIRECTORY
 set -euo pipefail
 
@@ -17,14 +17,8 @@ mkdir -p lists/partial empty
 own=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 apt=(apt-get -qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o "Dir::Etc::SourceParts=$PWD/empty"
      -o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
-for release in "$own" trixie; do
-  apt-get indextargets --format "deb-src \$(REPO_URI) $release \$(COMPONENT)" "Release: $own" | sort -u >sources.list
-  "${apt[@]}" update || true # Another vendor's repository may have no sources.
-  if "${apt[@]}" source --download-only gloo; then
-    mkdir -p "$(dirname "$target")"
-    dpkg-source --no-copy --skip-patches --extract gloo_*.dsc "$target"
-    exit
-  fi
-  rm -f gloo_*
-done
-die "apt found no source of gloo: copy a clone instead (docs/install.md)"
+apt-get indextargets --format "deb-src \$(REPO_URI) forky \$(COMPONENT)" "Release: $own" | sort -u >sources.list
+"${apt[@]}" update || true # Another vendor's repository may have no sources.
+"${apt[@]}" source --download-only gloo || die "apt found no source of gloo: copy a clone instead (docs/install.md)"
+mkdir -p "$(dirname "$target")"
+dpkg-source --no-copy --skip-patches --extract gloo_*.dsc "$target"

@@ -2,6 +2,7 @@
 #include "bench/runtime/collective/gloo/tcp_context.hpp"
 
 #include <gloo/transport/context.h>
+#include <gloo/transport/tcp/loop.h>
 #include <gloo/transport/tcp/pair.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
@@ -15,13 +16,23 @@ struct PairLock : gloo::transport::tcp::Pair {
   static std::mutex& of(Pair& pair) { return pair.*&PairLock::m_; }
 };
 
+// Later versions of Gloo also pass the event loop to a handler.
+void handle_input(auto& pair) {
+  if constexpr (requires { pair.handleEvents(EPOLLIN); }) {
+    pair.handleEvents(EPOLLIN);
+  } else {
+    static gloo::transport::tcp::Loop loop;
+    pair.handleEvents(loop, EPOLLIN);
+  }
+}
+
 // Returns how often the handler gave up its core in 50 calls on a locked connection.
 long sleeps_of_handler(gloo::transport::Context& context) {
   auto& pair = dynamic_cast<gloo::transport::tcp::Pair&>(*context.createPair(1));
   const std::scoped_lock lock(PairLock::of(pair));
   rusage usage{};
   std::thread([&] {
-    for (int i = 0; i < 50; ++i) pair.handleEvents(EPOLLIN);
+    for (int i = 0; i < 50; ++i) handle_input(pair);
     getrusage(RUSAGE_THREAD, &usage);
   }).join();
   return usage.ru_nvcsw;
