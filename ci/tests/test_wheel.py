@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The wheel, installed into an environment of its own and used from an empty folder."""
 
+import ast
+import asyncio
 import json
 import os
 import re
@@ -9,8 +11,10 @@ import subprocess
 import sys
 import sysconfig
 import tarfile
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import tomllib
@@ -74,7 +78,9 @@ def run_notebook(source: object, shell: Callable[[str], object], cells: int = 3)
     names = {"shell": shell, "display": lambda data, raw: shown.append(data)}
     for cell in json.loads((SOURCE / "examples/selftest.ipynb").read_text())["cells"][:cells]:
         code = "".join(cell["source"]).replace('SOURCE = ""', f"SOURCE = {str(source)!r}")
-        exec(re.sub(r"(?m)^( *)[!%](.*)", lambda line: f"{line[1]}shell(f{line[2]!r})", code), names)
+        code = re.sub(r"(?m)^( *)[!%](.*)", lambda line: f"{line[1]}shell(f{line[2]!r})", code)
+        if awaited := eval(compile(code, cell["id"], "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT), names):
+            asyncio.run(awaited)
     return shown
 
 
@@ -115,13 +121,43 @@ def test_the_notebook_passes_the_selftest_on_an_emulated_gpu(
     assert "Emulated GPUs." in page["text/html"]
 
 
-def test_the_notebook_builds_a_repository_with_the_packages_of_the_setup() -> None:
-    commands: list[str] = []
-    run_notebook("https://example.org/mergewise.git", commands.append, cells=1)
-    cudnn, apt, pip = commands
-    assert "nvidia-cudnn-cu12>=9,<9.11" in cudnn
-    assert set(apt.partition("install -qq")[2].split()) <= set((SOURCE / "ci/setup.sh").read_text().split())
-    assert pip.endswith('MERGEWISE_ONE_GPU_TARGET=ON "git+https://example.org/mergewise.git"')
+# It stands in for conda's programs, and lets `pip wheel` leave a file.
+MICROMAMBA = """#!/bin/sh
+echo "$*" >>"$HOME/calls"
+if [ "$1" = env ]; then mkdir -p "$4" && test -f "$6"; else touch mergewise-1-py3-none-any.whl; fi
+"""
+
+
+def test_the_notebook_builds_a_repository_with_the_compiler_of_conda(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    home = tmp_path / "my home"
+
+    async def install(_packages: object, prefix: Path, **_options: object) -> None:
+        (prefix / "bin").mkdir(parents=True, exist_ok=True)
+        (prefix / "bin/micromamba").write_text(MICROMAMBA)
+        (prefix / "bin/micromamba").chmod(0o755)
+
+    installed = []
+
+    def shell(command: str) -> None:
+        if command.startswith("pip install"):
+            installed.append(command)
+        else:
+            subprocess.run(command, shell=True, check=False)
+
+    monkeypatch.setitem(sys.modules, "rattler", mock.Mock(solve=mock.AsyncMock(), install=install))
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setenv("HOME", str(home))
+    monkeypatch.setenv("PATH", os.defpath)
+    run_notebook(f"git+file://{SOURCE}", shell, cells=1)
+    cuda, compiler, build = (home / "calls").read_text().splitlines()
+    assert cuda.endswith("/env-cuda --file ci/environment-cuda.yml")
+    assert compiler.endswith("/env --file environment.yml")
+    assert build.startswith(f"run --prefix {home}/mergewise-build/env ") and "MERGEWISE_CUDA=ON" in build
+    assert installed[-1].endswith("/mergewise-1-py3-none-any.whl")
+    with pytest.raises(AssertionError, match="The build failed"):
+        run_notebook(tmp_path / "no repository", shell, cells=1)
 
 
 def test_neither_the_emulator_nor_googletest_nor_cudnn_ships(environment: Path) -> None:
