@@ -66,8 +66,7 @@ def tune(
     added to the next gradients. The strategies "omgs" and "mergecomp" always compress. Under fp16 autocast, only "int8"
     and "int4" work without `scaler`. Nothing is compressed if the hook's memory does not fit, or if the DDP has a hook.
 
-    Without `compress`, the result can be cached as help(find_buckets) describes. With it, help(compress_gradients) says
-    what happens under join() and when a rank fails.
+    With `compress`, help(compress_gradients) says what happens under join() and when a rank fails.
 
     Give the logger "mergewise" a handler or a level to redirect or silence the messages. Warnings use `warnings`.
 
@@ -263,16 +262,10 @@ def find_buckets(
     parameters and a `device_mesh` that is part of another, because DDP would change the model permanently. It also
     rejects a model that spans several GPUs, and a lazy module before its first forward pass.
 
-    Every call measures, unless the variable MERGEWISE_CACHE names a directory on the first rank's host. The result that
-    is cached there (mergewise/buckets/1) has the measured times, and a profile for `mergewise plan` lies next to it. An
-    undecided result is measured again if you raise the budget. The result is reused for the same parameter shapes, DDP
-    arguments, hardware, ranks, NCCL_* settings and PyTorch version. As a check, a few steps are timed, and must be
-    within 25 % of the cached time. That check can miss a change of network, so name one directory for each network.
-
     Args:
         model: The bare module or its DDP.
         step: A function that runs one forward and backward pass through the DDP that it is given, and no optimizer
-            step. It is called at least 20 times, or 5 times if a cached result is still valid.
+            step. It is called at least 20 times.
         budget: About how many seconds the search may take.
         **ddp_arguments: The other arguments of your DistributedDataParallel, such as `device_ids`.
 

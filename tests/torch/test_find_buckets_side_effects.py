@@ -105,16 +105,9 @@ def test_an_optimizer_inside_the_backward_pass_makes_no_step():
     assert outcome["optimizer steps"] == 0 and "such as an optimizer's, were left" in outcome["optimizer in backward"]
 
 
-def test_the_cached_answer_serves_only_the_same_job_at_the_same_speed():
-    for outcome in of(2, "remembered"):
-        for name in ("second", "a little slower"):
-            assert outcome[name]["found"] == outcome["first"]["found"] and outcome[name]["steps"] == 5
-        for name in ("slower", "faster", "other shapes", "more frozen", "other NCCL", "damaged", "nowhere"):
-            assert outcome[name]["steps"] >= 20, name
-        assert outcome["not asked"]["steps"] >= 20 and "Cached" not in outcome["not asked"]["said"]
-    first = of(2, "remembered")[0]
-    assert "to measure again, delete" in first["second"]["said"] and "could not be cached" in first["nowhere"]["said"]
-    assert "steps of 100.0 ms without communication, and they now take 126.0 ms" in first["slower"]["said"]
+def test_every_call_measures_and_stores_nothing():
+    for outcome in of(2, "called_twice"):
+        assert min(outcome["steps"]) >= 20 and outcome["files"] == []
 
 
 @pytest.mark.parametrize("launch", [2, "older", pytest.param(4, marks=pytest.mark.nightly)])

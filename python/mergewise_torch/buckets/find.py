@@ -22,12 +22,11 @@ from mergewise_torch.errors import BucketError
 from mergewise_torch.internals import comm_hook_name
 from mergewise_torch.moved import public_names
 from mergewise_torch.ranks.group import Ranks
-from mergewise_torch.search.cache import CacheKey, cache_file, cache_key, is_same_step, load_result, save_result
 from mergewise_torch.search.candidate import Arguments
 from mergewise_torch.search.costs import all_reduce_costs
-from mergewise_torch.search.model_info import TAKES_LIST
+from mergewise_torch.search.model_info import TAKES_LIST, check_same_on_all_ranks
 from mergewise_torch.search.planner import ALWAYS_SMALL_FIRST, candidates, find_binary, profile_of
-from mergewise_torch.search.result import MessageOptions, SearchResult, choose_result
+from mergewise_torch.search.result import MessageOptions, choose_result
 
 # The measurements get these shares of the time budget. The trial of the candidates gets the rest.
 READY_TIMES_SHARE = 0.05
@@ -54,7 +53,7 @@ def search_before_training(
         ranks.run_and_gather(lambda: check_model(job))
         if job.given is not None:
             job.arguments = buffer_arguments(job.module, job.arguments, ddp_arguments, ranks)
-        key = cache_key(job, ranks)
+        check_same_on_all_ranks(job, ranks)
         with contextlib.ExitStack() as stack:
             stack.enter_context(preserve_random_state(job.gpus))
             snapshot = Snapshot(job.module)
@@ -68,7 +67,7 @@ def search_before_training(
                     if not all(fits):
                         raise TrialSkipped("the host has no memory for a copy of the weights")
                     job.use(stack.enter_context(suspend_existing_ddp(job.module, job.others, snapshot)))
-                    caps, text = _search(job, ranks, key, snapshot, ranks.largest([budget])[0], end)
+                    caps, text = _search(job, ranks, snapshot, ranks.largest([budget])[0], end)
                 except TrialSkipped as reason:
                     caps, text = {}, f"Your buckets stay as they are, and no others were tried: {reason}."
             ranks.run_and_gather(stack.close)
@@ -77,33 +76,18 @@ def search_before_training(
     return job.arguments_with(caps)
 
 
-def _search(
-    job: Job, ranks: Ranks, key: CacheKey, snapshot: Snapshot, budget: float, end: float
-) -> tuple[Arguments, str]:
+def _search(job: Job, ranks: Ranks, snapshot: Snapshot, budget: float, end: float) -> tuple[Arguments, str]:
     """Returns the chosen bucket arguments and the summary that rank 0 prints."""
-    result, recorded_ns = ranks.run_on_rank0(lambda: load_result(key, budget)) or (None, 0.0)
     # torch.compile would trace the write detection together with the model.
     sparse = dry_run(job, ranks, contextlib.nullcontext if job.compiled else snapshot.tensors.watching_writes)
     job.notes += _differences(job)
-    if result is not None:
-        step_ns = probe(job, ranks, sparse, 0).end
-        if is_same_step(recorded_ns, step_ns):
-            return _with_notes(job, result, f"Measured earlier; to measure again, delete {cache_file(key)}.")
-        job.notes.append(
-            f"The cached answer was not used, since it was for steps of {recorded_ns / 1e6:.1f} ms "
-            f"without communication, and they now take {step_ns / 1e6:.1f} ms."
-        )
     binary = ranks.run_on_rank0(find_binary)
     readiness = probe(job, ranks, sparse, READY_TIMES_SHARE * budget)
     profile = profile_of(job, readiness, all_reduce_costs(job, ranks, COSTS_SHARE * budget), ranks.size)
     measured = trial(job, ranks, ranks.run_on_rank0(lambda: candidates(binary, job.options, profile)), end)
     options = MessageOptions(TAKES_LIST, ALWAYS_SMALL_FIRST)
     result = ranks.run_on_rank0(lambda: choose_result(measured, job.own_caps, options))
-    return _with_notes(job, result, save_result(key, budget, result, profile, readiness.end) if ranks.rank == 0 else "")
-
-
-def _with_notes(job: Job, result: SearchResult, where: str) -> tuple[Arguments, str]:
-    return result.caps, " ".join(filter(None, [result.text, *job.notes, where]))
+    return result.caps, " ".join(filter(None, [result.text, *job.notes]))
 
 
 def _differences(job: Job) -> list[str]:

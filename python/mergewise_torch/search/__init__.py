@@ -9,7 +9,6 @@ A search has these stages:
     planner.py     asks the mergewise binary for bucket plans, which become the candidates of candidate.py
     speedup.py     compares the measured step times of a candidate with those of the baseline
     result.py      chooses the buckets and writes the summary for the user
-    cache.py       saves the result for later jobs
 
 The baseline is the user's current bucket setting. A cap is the size limit of a bucket, like DDP's bucket_cap_mb.
 memory.py estimates how much memory is free.

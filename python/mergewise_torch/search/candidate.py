@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Describes a bucket plan for DDP and its measured step times. This module needs no PyTorch.
-
-The field names are also keys in the cache file.
-"""
+"""Describes a bucket plan for DDP and its measured step times. This module needs no PyTorch."""
 
 from dataclasses import dataclass, field
 from typing import Any

@@ -2,13 +2,16 @@
 """Collects what the bucket search needs to know about a model and about the arguments of its DDP."""
 
 import contextlib
+import hashlib
 import inspect
 from typing import Any, NamedTuple
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from mergewise_torch.errors import BucketError
 from mergewise_torch.internals import bytes_of
+from mergewise_torch.ranks.group import Ranks
 from mergewise_torch.search.candidate import Arguments
 from mergewise_torch.search.clocks import CudaClock, HostClock
 
@@ -16,6 +19,8 @@ SIGNATURE = inspect.signature(DistributedDataParallel.__init__).parameters
 # A tool that wraps DDP's constructor may hide its arguments.
 TAKES_LIST = "bucket_cap_mb_list" in SIGNATURE if "bucket_cap_mb" in SIGNATURE else torch.__version__ >= "2.11"
 CAPS = ("bucket_cap_mb", "bucket_cap_mb_list")
+# These arguments of DDP differ between ranks, or are objects.
+PLACEMENT_ARGS = ("device_ids", "output_device", "process_group", "device_mesh")
 
 
 class DdpOptions(NamedTuple):
@@ -63,3 +68,17 @@ class DdpModelInfo:
     def on_device(self) -> contextlib.AbstractContextManager[object]:
         """Selects the model's GPU. CUDA events and NCCL use the current device, which not every script sets."""
         return torch.cuda.device(self.gpus[0]) if self.gpus else contextlib.nullcontext()
+
+
+def check_same_on_all_ranks(info: DdpModelInfo, ranks: Ranks) -> None:
+    """All ranks must call this. Raises BucketError if their trained parameters or their arguments differ."""
+    shapes = [(list(parameter.shape), parameter.dtype) for parameter in info.parameters.values()]
+    own = {
+        "parameters": hashlib.sha256(repr(shapes).encode()).hexdigest(),
+        "arguments": {name: repr(value) for name, value in info.arguments.items() if name not in PLACEMENT_ARGS},
+    }
+    gathered = ranks.gather(own)
+    for rank, other in enumerate(gathered):
+        for what in own:
+            if other[what] != gathered[0][what]:
+                raise BucketError(f"rank {rank} has other {what} than rank 0, expected the same on all")

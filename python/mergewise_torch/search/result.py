@@ -4,8 +4,7 @@
 import re
 import statistics
 from collections import Counter
-from dataclasses import asdict, dataclass
-from typing import Any
+from dataclasses import dataclass
 
 from mergewise_torch.search.candidate import Arguments, Candidate
 from mergewise_torch.search.speedup import MIN_SPEEDUP, Speedup, paired_speedup
@@ -17,8 +16,6 @@ MAX_CAPS_LENGTH = 120  # The summary leaves out a list of caps that has more cha
 class SearchResult:
     caps: Arguments  # empty if the user's setting stays
     text: str
-    settled: bool  # False where more time might have given another answer
-    contenders: list[dict[str, Any]]  # the baseline and the candidates as measured; the cache stores this name
 
 
 @dataclass(frozen=True)
@@ -33,13 +30,12 @@ class MessageOptions:
 def choose_result(measured: list[Candidate], own_caps: bool, options: MessageOptions) -> SearchResult:
     """Chooses the first candidate if it is significantly faster, and else the baseline, which is `measured[0]`."""
     baseline, *candidates = measured
-    record = [asdict(entry) for entry in measured]
     name, yours = ("Your buckets", "your setting") if own_caps else ("DDP's default", "your default")
     same = {"bucket_cap_mb": 25} if options.always_small_first and not own_caps else {}
     best_of = "the best plan" if options.takes_list else "the best that this PyTorch takes"
     leave = f"{yours} is within 1 % of {best_of}: leave it."
     if not candidates or candidates[0].built == baseline.built:
-        return SearchResult(same, f"{name} {format_ms(statistics.median(baseline.step_ns))}; {leave}", True, record)
+        return SearchResult(same, f"{name} {format_ms(statistics.median(baseline.step_ns))}; {leave}")
     candidate = candidates[0]
     gain = paired_speedup(baseline.step_ns, candidate.step_ns, len(candidates))
     count = format_bucket_count(candidate.built)
@@ -50,17 +46,17 @@ def choose_result(measured: list[Candidate], own_caps: bool, options: MessageOpt
             f"{name} {format_ms(gain.before)}, {these} {count} {format_ms(gain.after)} "
             f"({100 * gain.fraction:.1f} % faster, {interval}){format_caps(candidate.buckets.caps)}."
         )
-        return SearchResult(candidate.buckets.caps, text + _mismatch_note(candidate), True, record)
+        return SearchResult(candidate.buckets.caps, text + _mismatch_note(candidate))
     text = (
         f"{name} {format_ms(gain.before)}, the best other plan ({count}) {format_ms(gain.after)} "
         f"(a gain of {interval}); "
     )
     predicted = 1 - min(other.buckets.predicted_ns for other in candidates) / baseline.buckets.predicted_ns
     if gain.high < MIN_SPEEDUP:
-        return SearchResult(same, text + leave, True, record)
+        return SearchResult(same, text + leave)
     if predicted < MIN_SPEEDUP:
-        return SearchResult(same, text + "by the performance model " + leave, True, record)
-    return SearchResult(same, text + f"that cannot be told from noise: leave it, or try {options.more}.", False, record)
+        return SearchResult(same, text + "by the performance model " + leave)
+    return SearchResult(same, text + f"that cannot be told from noise: leave it, or try {options.more}.")
 
 
 def forced_result(measured: list[Candidate], own_caps: bool, strategy: str, types: int) -> SearchResult:
@@ -80,7 +76,7 @@ def forced_result(measured: list[Candidate], own_caps: bool, strategy: str, type
             f" DDP cannot build the plan of {strategy} itself, since the gradients have {types} types, which "
             "share one list of caps: these buckets are the best such list that was found."
         )
-    return SearchResult(candidate.buckets.caps, text, bool(candidate.step_ns), [asdict(entry) for entry in measured])
+    return SearchResult(candidate.buckets.caps, text)
 
 
 def compared(gain: Speedup) -> str:

@@ -20,11 +20,10 @@ from mergewise_torch.attachment.support import FROZEN, STATELESS_HOOKS
 from mergewise_torch.errors import BucketError
 from mergewise_torch.ranks.group import TrainingRanks
 from mergewise_torch.reducer_internals import SpareReducer
-from mergewise_torch.search.cache import cache_file, cache_key, is_same_step, load_result, save_result
 from mergewise_torch.search.candidate import Buckets, Candidate
 from mergewise_torch.search.costs import all_reduce_costs
 from mergewise_torch.search.memory import MemoryHeadroom
-from mergewise_torch.search.model_info import DdpModelInfo
+from mergewise_torch.search.model_info import DdpModelInfo, check_same_on_all_ranks
 from mergewise_torch.search.planner import Profile, candidates, find_binary, profile_of
 from mergewise_torch.search.readiness import (
     UNSAFE_ORDER,
@@ -124,22 +123,14 @@ class Search:
 
     def _run(self) -> Steps[Outcome]:
         info, ranks, request = self._info, self._ranks, self._request
-        key = {**cache_key(info, ranks), "search": "tune", "strategy": request.strategy, "hook": self._hook}
+        check_same_on_all_ranks(info, ranks)
         if info.static:
             yield [False]  # With a static graph, DDP rebuilds its buckets one step later.
         readiness, step_ns = yield from self._probe()
-        result, recorded_ns = ranks.run_on_rank0(lambda: load_result(key, request.steps)) or (None, 0.0)
-        if result is not None and is_same_step(recorded_ns, step_ns):
-            if result.caps:
-                yield from self.install_candidate(Buckets(result.caps, [], 0))
-            where = ranks.run_on_rank0(lambda: f"Measured earlier; to measure again, delete {cache_file(key)}.")
-        else:
-            profile, options = self._profile(readiness, step_ns), info.options
-            found = yield from self._plan(lambda: candidates(find_binary(), options, profile, request.strategy))
-            result = yield from self._decide(found, profile, step_ns)
-            result = replace(result, text=f"{result.text} {self._method()}")
-            where = ranks.run_on_rank0(lambda: save_result(key, request.steps, result, profile, step_ns))
-        return Outcome(result.caps, " ".join(filter(None, [result.text, self._advice(), where])))
+        profile, options = self._profile(readiness, step_ns), info.options
+        found = yield from self._plan(lambda: candidates(find_binary(), options, profile, request.strategy))
+        result = yield from self._decide(found, profile, step_ns)
+        return Outcome(result.caps, " ".join(filter(None, [result.text, self._method(), self._advice()])))
 
     def _probe(self) -> Steps[tuple[Readiness, float]]:
         """Measures when the gradients are ready in a step's last pass, and the time of the whole step."""

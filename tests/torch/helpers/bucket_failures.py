@@ -9,7 +9,7 @@ from unittest import mock
 import torch
 import torch.distributed as dist
 from bucket_models import build, layers
-from bucket_search import EACH_ALONE, RANK, SIZE, forget, rejection, search
+from bucket_search import EACH_ALONE, RANK, SIZE, rejection, search
 from mergewise_torch.buckets import find, memory
 from mergewise_torch.ranks import group as ranks
 from mergewise_torch.search.planner import Buckets
@@ -65,7 +65,6 @@ def little_memory():
                 ddp.reducer = ddp.logger = None
                 raise
 
-        forget()
         with (
             mock.patch.object(DDP, "__init__", init),
             mock.patch.multiple(find, candidates=three, READY_TIMES_SHARE=0, COSTS_SHARE=0),

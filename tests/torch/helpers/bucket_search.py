@@ -3,20 +3,32 @@
 
 import contextlib
 import io
-import json
 import os
 import random
-from pathlib import Path
+from dataclasses import asdict
 from unittest import mock
 
 import numpy
 import torch
-import torch.distributed as dist
 from mergewise_torch import BucketError, find_buckets
-from mergewise_torch.buckets import trial
+from mergewise_torch.buckets import find, trial
 
 RANK, SIZE = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
 EACH_ALONE = 1e-6  # As the user's own cap of a small model, so that other buckets are there to be tried.
+
+
+@contextlib.contextmanager
+def contenders():
+    """Yields a list that gets the baseline and the candidates as a search has measured them."""
+    measured = []
+
+    def recording(*arguments):
+        found = trial.trial(*arguments)
+        measured.extend(map(asdict, found))
+        return found
+
+    with mock.patch.object(find, "trial", recording):
+        yield measured
 
 
 def search(model, step, handicap=1000, **arguments):
@@ -39,20 +51,10 @@ def search(model, step, handicap=1000, **arguments):
     with (
         mock.patch.multiple(trial, _run=run, _timed_block=block, MIN_BLOCK_NS=1),
         contextlib.redirect_stdout(io.StringIO()) as said,
+        contenders() as measured,
     ):
         found = find_buckets(model, counted, **{"budget": 0, **arguments})
-    return {"found": found, "steps": len(calls), "said": said.getvalue()}
-
-
-def forget():
-    """The next search finds no cached answer."""
-    os.environ["MERGEWISE_CACHE"] += "+"
-
-
-def kept():
-    files = Path(os.environ["MERGEWISE_CACHE"]).glob("buckets-" + 16 * "?" + ".json")
-    dist.barrier()
-    return json.loads(next(files).read_text())["answer"]
+    return {"found": found, "steps": len(calls), "said": said.getvalue(), "contenders": measured}
 
 
 def state_of(model):
@@ -67,7 +69,6 @@ def state_of(model):
 
 def rejection(model, step, **arguments):
     before = state_of(model)
-    forget()
     try:
         search(model, step, **arguments)
     except BucketError as error:

@@ -5,15 +5,15 @@ import collections
 import dataclasses
 import os
 import random
+import tempfile
 from functools import partial
-from pathlib import Path
 from unittest import mock
 
 import numpy
 import torch
 import torch.distributed as dist
 from bucket_models import build, layers
-from bucket_search import EACH_ALONE, RANK, SIZE, forget, rejection, search
+from bucket_search import EACH_ALONE, RANK, SIZE, rejection, search
 from mergewise_torch.buckets import tensor_backup
 from torch import nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
@@ -118,7 +118,6 @@ def training_of(make, wrap=None, pass_ddp=True, before=lambda ddp, step: None, a
         ddp = wrap and wrap(model)
         pending = before(ddp, step)
         if searches:
-            forget()
             search(ddp if wrap and pass_ddp else model, step, bucket_cap_mb=EACH_ALONE)
         after(pending)
         ddp = ddp or DDP(model)
@@ -155,14 +154,12 @@ def frozen():
 
     model, step = build(behind(partial(Teacher, lambda _: None)))
     own, copied, real = model[1].table.clone(), [], tensor_backup._SavedTensor.copy
-    forget()
     with mock.patch.object(tensor_backup._SavedTensor, "copy", lambda kept: (copied.append(kept.name), real(kept))):
         search(model, step)
     outcome["copied"], outcome["still each rank's own"] = sorted(copied), torch.equal(own, model[1].table)
 
     calls = iter(range(1000))
     model[1].update = lambda table: table.add_(1) if next(calls) == 3 and RANK == 1 else None
-    forget()
     try:
         search(model, step)
     except RuntimeError as error:
@@ -198,7 +195,6 @@ def given_arguments():
     model, step = build(layers)
     outcome = {}
     for name, arguments in {"cap": {"bucket_cap_mb": 2**-12, "gradient_as_bucket_view": True}, "none": {}}.items():
-        forget()
         outcome[name] = search(DDP(model, **arguments), step, handicap=0.5)
     return outcome
 
@@ -214,7 +210,6 @@ def given_buffers():
 
 def notes():
     def said(model, step):
-        forget()
         return search(model, step)["said"]
 
     model, step = build(layers)
@@ -235,41 +230,12 @@ def notes():
     return outcome
 
 
-def remembered():
-    """The clock moves only by what the step says that it takes."""
+def called_twice():
+    """The variable names the cache of models."""
     model, step = build(layers)
-    now = [0]
-
-    def again(model, nanoseconds=100e6):
-        def timed(m):
-            now[0] += nanoseconds
-            step(m)
-
-        with mock.patch("mergewise_torch.search.clocks.HostClock.stamp", lambda _: now[0]):
-            return search(model, timed, bucket_cap_mb=EACH_ALONE)
-
-    outcome = {
-        "first": again(model),
-        "second": again(model),
-        "a little slower": again(model, 124e6),
-        "slower": again(model, 126e6),
-        "faster": again(model, 94e6),
-        "other shapes": again(model[:3]),
-        "more frozen": again(nn.Sequential(*model[:3], nn.Linear(64, 64).requires_grad_(False))),
-    }
-    with mock.patch.dict(os.environ, NCCL_ALGO="Tree"):
-        outcome["other NCCL"] = again(model[:3])
-    if RANK == 0:
-        for file in Path(os.environ["MERGEWISE_CACHE"]).iterdir():
-            file.write_text(file.read_text()[:100])
-    outcome["damaged"] = again(model)
-    with mock.patch.dict(os.environ, MERGEWISE_CACHE=f"{__file__}/folder"):
-        outcome["nowhere"] = again(model)
-    with mock.patch.dict(os.environ, XDG_CACHE_HOME=os.environ["MERGEWISE_CACHE"]):
-        del os.environ["MERGEWISE_CACHE"]
-        again(model)
-        outcome["not asked"] = again(model)
-    return outcome
+    with tempfile.TemporaryDirectory() as directory, mock.patch.dict(os.environ, MERGEWISE_CACHE=directory):
+        steps = [search(model, step, bucket_cap_mb=EACH_ALONE)["steps"] for _ in range(2)]
+        return {"steps": steps, "files": os.listdir(directory)}
 
 
 def lasting():
@@ -302,5 +268,5 @@ def lasting():
 
 SCENARIOS = {
     action.__name__: action
-    for action in (attributes, frozen, other_ddps, given_arguments, given_buffers, notes, remembered, lasting)
+    for action in (attributes, frozen, other_ddps, given_arguments, given_buffers, notes, called_twice, lasting)
 }

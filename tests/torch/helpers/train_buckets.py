@@ -19,7 +19,7 @@ import numpy
 import torch
 import torch.distributed as dist
 from bucket_models import Chain, Gpt, Odd, Waiting, build, layers, resnet18
-from bucket_search import EACH_ALONE, RANK, kept, rejection, search, state_of
+from bucket_search import EACH_ALONE, RANK, contenders, rejection, search, state_of
 from forked_ranks import connect, report
 from gloo_threads import one_gloo_thread
 from mergewise_torch import find_buckets
@@ -46,7 +46,6 @@ def whole(factory, **arguments):
     before = state_of(model)
     outcome = search(model, lambda m: (numpy.random.random(), step(m)), **arguments)
     outcome["unchanged"] = state_of(model) == before
-    outcome["contenders"] = kept()["contenders"]
     weights, outcome["built"] = trained(model, step, outcome["found"])
     outcome["moved"] = float(weights.abs().max())
     usual = {name: value for name, value in arguments.items() if name != "bucket_cap_mb"}
@@ -58,7 +57,7 @@ def whole(factory, **arguments):
 
 
 def planned(model, step, **arguments):
-    return {**search(model, step, **{"bucket_cap_mb": EACH_ALONE, **arguments}), "contenders": kept()["contenders"]}
+    return search(model, step, **{"bucket_cap_mb": EACH_ALONE, **arguments})
 
 
 def accumulation():
@@ -116,7 +115,7 @@ def compiled():
             step,
             bucket_cap_mb_list=[EACH_ALONE] * 3 + [1],
         )
-    return {**outcome, "contenders": kept()["contenders"], "graphs": len(graphs)}
+    return {**outcome, "graphs": len(graphs)}
 
 
 def slow_to_compile():
@@ -149,9 +148,9 @@ def real_gain():
     sending = torch.tensor(sorted(times)[3])
     dist.broadcast(sending, 0)
     model.seconds = float(sending) / 8
-    with contextlib.redirect_stdout(io.StringIO()) as said:
+    with contextlib.redirect_stdout(io.StringIO()) as said, contenders() as measured:
         found = find_buckets(model, step, budget=40, bucket_cap_mb=1000)
-    return {"found": found, "said": said.getvalue(), "contenders": kept()["contenders"]}
+    return {"found": found, "said": said.getvalue(), "contenders": measured}
 
 
 def two_candidates():

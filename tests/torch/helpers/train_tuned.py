@@ -8,7 +8,6 @@ import contextlib
 import copy
 import gc
 import io
-import json
 import os
 import pickle
 import random
@@ -158,17 +157,6 @@ def warnings_are_errors():
         return {"plain": train(lambda _: None), "tuned": heard(run)}
 
 
-def restarted():
-    """The clock is dictated, so that the steps take as long as before, and then twice as long."""
-    found = []
-    for step_ns in (1e6, 1.2e6, 2e6):
-        with mock.patch.object(
-            search.Search, "timings", lambda self, ns=step_ns: [search.Timing(ns, ns / 2) for _ in self._steps]
-        ):
-            found.append(compare())
-    return found
-
-
 def dictated(factor):
     """A search in which the candidate's steps take `factor` times as long. No plan can equal the user's cap."""
     advance = search.Search.advance
@@ -300,11 +288,12 @@ def known_gain():
     ddp = DistributedDataParallel(ManyTensors(), bucket_cap_mb=1e-6)
     tuning = tune(ddp, steps=60)
     draw = random.Random(RANK)
-    for _ in range(63):
-        time.sleep(0.5 * RANK)
-        ddp(draw.uniform(0.01, 0.03)).backward()
-    (file,) = Path(os.environ["MERGEWISE_CACHE"]).glob("buckets-????????????????.json")
-    return {"tuning": vars(tuning), "built": internals.built_buckets(ddp), "kept": json.loads(file.read_text())}
+    with mock.patch.object(search, "choose_result", wraps=search.choose_result) as choose:
+        for _ in range(63):
+            time.sleep(0.5 * RANK)
+            ddp(draw.uniform(0.01, 0.03)).backward()
+    step_ns = choose.call_args.args[0][1].step_ns if RANK == 0 else None
+    return {"tuning": vars(tuning), "built": internals.built_buckets(ddp), "step_ns": step_ns}
 
 
 UNUSED = {"find_unused_parameters": True}
@@ -347,7 +336,6 @@ SCENARIOS = {
     "search": partial(compare, None),
     "candidate wins": partial(dictated, 0.8),
     "candidate loses": partial(dictated, 1.2),
-    "restarted": restarted,
     "wrapped anew": wrapped_anew,
     "two models": two_models,
     "known gain": known_gain,
@@ -377,7 +365,7 @@ SCENARIOS = {
     "private name": injected(reduced, "is_unchanged"),
     "first step": injected(internals, "after_backward"),
     "signing in": injected(driver.Driver, "_sign_in"),
-    "key": injected(search, "cache_key"),
+    "comparing the ranks": injected(search, "check_same_on_all_ranks"),
     "probe": injected(search, "gradient_stamps"),
     "stamp in the probe": injected(HostClock, "stamp", 20),
     "costs": injected(costs, "bytes_of"),

@@ -188,7 +188,7 @@ def copies(ddp, tuning, _):
 
 def resumed(at, spoil=None, call=None, again=None, **options):
     """A whole training that saves after `at` steps, and the rest of it once more from what it saved."""
-    directory, models = Path(os.environ["MERGEWISE_CACHE"], "saved"), []
+    directory, models = DIRECTORY / "saved", []
 
     def saves(ddp, tuning, step):
         if step + 1 == at:
