@@ -7,11 +7,12 @@ description: Compares MG-WFBP, OMGS-SGD and MergeComp with real layers and real 
 
 # At a ratio of 1, sending takes as long as the backward pass, and the buckets matter most. With 128 tokens, BERT's
 # backward pass on a CPU is long enough that its all-reduce mostly waits for the slowed link, and does not compute.
+# On GPUs, each batch is large enough that the host stays ahead, and the link is fitted to it.
 workloads:
-  - {model: resnet50, comm_ratio: 1}
-  - {model: inception_v3, comm_ratio: 1}
-  - {model: densenet121, comm_ratio: 1}
-  - {model: bert_base, sequence_length: 128, comm_ratio: 1}
+  - {model: resnet50, comm_ratio: 1, batch_on_gpus: 256}
+  - {model: inception_v3, comm_ratio: 1, batch_on_gpus: 256}
+  - {model: densenet121, comm_ratio: 1, batch_on_gpus: 512}
+  - {model: bert_base, sequence_length: 128, comm_ratio: 1, batch_on_gpus: 128}
 # Top-k gets a slower link, on which its own messages give that ratio. So compare strategies only within a compressor.
 ratio_of: compressed
 min_backward: 100ms

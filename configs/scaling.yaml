@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # The papers' experiment: the speed-up of one job from 1 to 64 ranks, on three networks.
 #   mergewise run scaling                  one process with real layers and real top-k stands for up to 64 ranks
-#   mergewise run scaling --device cuda    the same on one GPU, on all GPUs or on many hosts
+#   mergewise run scaling --device cuda --cluster ethernet_10g    the same on one GPU, on all GPUs or on many hosts
 #   srun mergewise run scaling --device cuda --link real    the cluster's own network and ranks
 name: scaling
 description: Measures the speed-up of MG-WFBP, OMGS-SGD and MergeComp from 1 to 64 ranks, on modeled Ethernet.
 
-# DenseNet has the most tensors for its size, so buckets matter. At batch 256, a host keeps up with an H100.
+# DenseNet has the most tensors for its size, so buckets matter. At batch 512, a host keeps up with an H200.
 workloads:
-  - {model: densenet121, batch: 1, batch_on_gpus: 256}
+  - {model: densenet121, batch: 1, batch_on_gpus: 512}
 
 # Each collective really runs among the running processes, and ends no sooner than on that network among that many ranks.
 # A T4, a CPU and an H100 each have one of these networks on which buckets matter.

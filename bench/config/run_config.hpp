@@ -84,6 +84,9 @@ struct WorkloadConfig {
   /// its backward pass. An entry with a list of values is read as one workload for each.
   std::optional<double> comm_ratio{};
   std::int64_t batch_on_gpus = 0;  ///< If it is not 0, use_batches_of() puts it in `batch` on GPUs.
+  /// Whether real layers with a ratio run at `batch` if their link can be fitted to it. Otherwise
+  /// the batch is searched. `batch_on_gpus` and --batch ask for that.
+  bool keeps_batch = false;
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
 };
 

@@ -298,7 +298,9 @@ std::optional<NamedNetworks> detail::read_networks(const Node& node,
 void use_batches_of(DeviceKind device, std::vector<WorkloadConfig>& workloads) {
   for (WorkloadConfig& workload : workloads) {
     const std::int64_t on_gpus = std::exchange(workload.batch_on_gpus, 0);
-    if (on_gpus > 0 && is_gpu(device)) workload.batch = on_gpus;
+    if (on_gpus == 0 || !is_gpu(device)) continue;
+    workload.batch = on_gpus;
+    workload.keeps_batch = true;
   }
 }
 

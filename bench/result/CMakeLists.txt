@@ -12,6 +12,7 @@ mergewise_library(result
   SOURCES case_labels.cpp case_record.cpp flags.cpp result_json.cpp result_keys.cpp upgrade.cpp
           cgroup.cpp environment.cpp facts.cpp output_checks.cpp cpu_info.cpp report_page.cpp result.cpp result_directory.cpp
           result_reader.cpp comparisons.cpp trust.cpp host_records.cpp resume.cpp run_differences.cpp text_file.cpp trace.cpp utc_now.cpp write_file.cpp
+          gpu_flags.cpp
           gpu_records.cpp job_link.cpp missed_costs.cpp verdict.cpp ${git_revision_source}
   DEPENDS mergewise::plan mergewise::stats nlohmann_json::nlohmann_json
   PRIVATE fmt::fmt PkgConfig::HWLOC)

@@ -43,6 +43,7 @@ struct LinkRecord {
   std::int64_t overran = 0;
   /// At most this much of the median step is due to collectives that ended late.
   std::optional<Nanoseconds> overrun_ns{};
+  int blocks = 0;  ///< the SMs that a collective holds where a single GPU emulates it; otherwise 0
 };
 
 /// The relative error of the decompressed mean, ||mean - exact|| / ||exact||.

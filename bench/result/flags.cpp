@@ -43,6 +43,8 @@ const char* name_of(Flag flag) {
       return "unstable";
     case Flag::kStalledSteps:
       return "stalled_steps";
+    case Flag::kMispredicted:
+      return "mispredicted";
     case Flag::kUntypicalTimeline:
       return "untypical_timeline";
     case Flag::kOtherLinkCosts:
@@ -86,6 +88,8 @@ void Flags::add(Flag flag) { add_if_new(names_, std::string(name_of(flag))); }
 void Flags::add(const Flags& others) {
   for (const std::string& name : others.names_) add_if_new(names_, name);
 }
+
+void Flags::remove(Flag flag) { std::erase(names_, name_of(flag)); }
 
 bool Flags::has(Flag flag) const { return std::ranges::count(names_, name_of(flag)) > 0; }
 

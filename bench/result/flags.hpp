@@ -36,6 +36,8 @@ enum class Flag {
   kUnstable,
   /// Only a row has it: the mean step is far longer than the median.
   kStalledSteps,
+  /// Only a row has it: its plan follows from predictions on a GPU, which its step has refuted.
+  kMispredicted,
   /// Only results before method 13 have it: no recorded step was like the timed ones.
   kUntypicalTimeline,
   /// The steps have refuted the stored or given costs that the plan rests on.
@@ -70,6 +72,7 @@ class Flags {
 
   void add(Flag flag);
   void add(const Flags& others);
+  void remove(Flag flag);
   [[nodiscard]] bool has(Flag flag) const;
   [[nodiscard]] bool has_any(std::initializer_list<Flag> flags) const;
   [[nodiscard]] bool empty() const { return names_.empty(); }

@@ -14,8 +14,9 @@ namespace mergewise {
 namespace {
 
 // These are the bits of nvml.h, with the names of nvidia-smi.
+constexpr std::uint64_t kPowerCap = 0x4;
 constexpr std::pair<std::uint64_t, const char*> kThrottleReasons[]{
-    {0x4, "sw_power_cap"},
+    {kPowerCap, "sw_power_cap"},
     {0x8, "hw_slowdown"},
     {0x20, "sw_thermal_slowdown"},
     {0x40, "hw_thermal_slowdown"},
@@ -39,6 +40,12 @@ std::vector<std::string> GpuClocks::throttled_by() const {
     if ((events & bit) != 0) names.emplace_back(name);
   }
   return names;
+}
+
+std::vector<std::string> GpuClocks::slowed_by() const {
+  constexpr double kUsualShare = 0.9;
+  const bool is_near_maximum = max_sm_mhz > 0 && sm_mhz >= kUsualShare * max_sm_mhz;
+  return GpuClocks{.events = is_near_maximum ? events & ~kPowerCap : events}.throttled_by();
 }
 
 void to_json(nlohmann::json& out, const GpuClocks& clocks) {

@@ -32,6 +32,9 @@ struct GpuClocks {
   void add(const GpuClocks& other);
   /// Returns the names of the events that mean throttling. Idling and locked clocks do not.
   [[nodiscard]] std::vector<std::string> throttled_by() const;
+  /// Returns those that matter. A busy GPU is often at its power cap, so that counts only if the
+  /// clock fell below 90 % of its maximum.
+  [[nodiscard]] std::vector<std::string> slowed_by() const;
 };
 
 void to_json(nlohmann::json& out, const GpuCompute& compute);

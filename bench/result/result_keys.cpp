@@ -350,6 +350,7 @@ void fields(auto& io, Is<LinkRecord> auto& link) {
   io("collectives", link.collectives);
   io("overran", link.overran);
   io("overrun_ns", link.overrun_ns, kOmit);
+  io("blocks", link.blocks, kOmit);
 }
 
 void fields(auto& io, Is<CompressionError> auto& error) {

@@ -4,6 +4,7 @@
 #include "bench/config/node.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/result/gpu_flags.hpp"
 #include "bench/result/result_keys.hpp"
 #include "bench/result/upgrade.hpp"
 
@@ -116,7 +117,10 @@ json read_result_document(const std::filesystem::path& file) {
 Result result_from(json document) {
   upgrade(document);
   Result result = decode_result(document);
-  for (const CaseRecord& record : result.cases) check_case(record, result);
+  for (CaseRecord& record : result.cases) {
+    check_case(record, result);
+    set_gpu_flags(record);
+  }
   for (const FittedJob& job : result.fitted_jobs) check_waits(job.fit);
   return result;
 }

@@ -49,7 +49,8 @@ TimedCases timed_cases(std::span<const CaseRecord> cases) {
 
 Flags causes_among(const TimedCases& cases) {
   Flags causes;
-  for (const Flag flag : {Flag::kDrift, Flag::kFewSamples, Flag::kMachineBound, Flag::kUnstable}) {
+  for (const Flag flag :
+       {Flag::kDrift, Flag::kFewSamples, Flag::kHostBound, Flag::kMachineBound, Flag::kUnstable}) {
     if (!with_flag(cases, flag).empty()) causes.add(flag);
   }
   return causes;
@@ -71,6 +72,7 @@ std::string distrust_remedy(const TimedCases& timed) {
   if (any_stopped_by(few, "max") || any_stopped_by(few, "target")) {
     changes.emplace_back("--samples 10 or more");
   }
+  if (!with_flag(timed, Flag::kHostBound).empty()) changes.emplace_back("a larger batch");
   return fmt::format(
       "run again on an idle machine{}{}", changes.empty() ? "" : " with " + join_with_and(changes),
       with_flag(timed, Flag::kMachineBound).empty() ? "" : ", or emulate a slower link");
@@ -88,6 +90,8 @@ std::string warning_on(const std::string& times, const TimedCases& timed) {
   const TimedCases unstable = with_flag(timed, Flag::kUnstable);
   if (!few.empty()) add_cause(few, "got only " + sample_count_text(few));
   if (!bound.empty()) add_cause(bound, "measured this machine instead of the emulated link");
+  if (const TimedCases waited = with_flag(timed, Flag::kHostBound); !waited.empty())
+    add_cause(waited, "measured the host instead of the GPU");
   if (const TimedCases drifted = with_flag(timed, Flag::kDrift); !drifted.empty())
     add_cause(drifted, "drifted during the measurement");
   if (!unstable.empty()) add_cause(unstable, "did not settle during warm-up");

@@ -36,7 +36,7 @@ const char* meaning_of(Term term) {
     case Term::kPlace:
       return "place: strategies that are too close to tell apart share it";
     case Term::kEfficiency:
-      return "efficiency: the uncompressed step of one rank, divided by this step";
+      return "efficiency: the uncompressed step without communication, divided by this step";
     case Term::kRunning:
       return "running: the processes that really ran, and stood for those ranks";
     case Term::kLowerEnd:

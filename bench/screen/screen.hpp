@@ -60,6 +60,7 @@ enum class Warning {
   kOtherCompressorCosts,
   kModeledCompressorCosts,
   kScaledCosts,
+  kMispredicted,
   kUncertainPlans,
   kSearchGaveUp,
   kWithoutZeroWaits,

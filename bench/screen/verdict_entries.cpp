@@ -203,7 +203,8 @@ class EntryWriter {
     const auto leaves_nothing_to_gain = [&](std::size_t baseline) {
       const std::optional<double> ratio = verdict_.rows[baseline].comm_ratio;
       const std::optional<Nanoseconds> compute = verdict_.rows[baseline].compute_alone_ns;
-      if (!ratio || !compute) return false;
+      // A host that is too slow lengthens the compute, which then hides any network.
+      if (!ratio || !compute || verdict_.rows[baseline].flags.has(Flag::kHostBound)) return false;
       const double added_share = 1 - *compute / evidence_.step(baseline);
       const double limit = *ratio < kNegligibleRatio ? kNoisyAddedShare : kNegligibleAddedShare;
       return *ratio < 1 && added_share < limit;

@@ -153,18 +153,14 @@ class WarningFinder {
     const std::string finding =
         on_flagged({Flag::kHostBound}, "In {}, the GPU waited for its host to launch its work.");
     if (finding.empty()) return "";
-    const auto is_compressed = [](const CaseRecord& record) {
-      return record.set.compressor != "none";
-    };
     const auto has_fitted_batch = [](const CaseRecord& record) {
       return record.job.ratio_fit && record.job.ratio_fit->by_batch;
     };
-    const bool has_graphs = first.config->is_object() && first.config->value("graphs", false);
-    const bool takes_graphs = !has_graphs && std::ranges::none_of(cases_, is_compressed);
-    return fmt::format(
-        "{} Use a {}{}, and give each rank two CPUs.", finding,
-        std::ranges::all_of(cases_, has_fitted_batch) ? "longer `min_backward`" : "larger batch",
-        takes_graphs ? " or `graphs: true`" : "");
+    // Without a link that may be slowed, the ratio alone decides the batch.
+    const bool slows_link = first.config->contains("min_backward");
+    const bool follows_ratio = !slows_link && std::ranges::all_of(cases_, has_fitted_batch);
+    return fmt::format("{} Use a {}, and give each rank two CPUs.", finding,
+                       follows_ratio ? "lower `comm_ratio`" : "larger batch");
   }
 
   [[nodiscard]] std::string slower_compute() const {
@@ -271,7 +267,7 @@ std::string other_compressor_costs(const Result& result) {
 }
 
 std::string throttling_text(const CaseRecord& record, const CaseRow& /*row*/) {
-  return join_with_and(record.timed.clocks.throttled_by());
+  return join_with_and(record.timed.clocks.slowed_by());
 }
 
 std::string unused_setting_text(const CaseRecord& record, const CaseRow& /*row*/) {
@@ -363,6 +359,10 @@ Warnings measured_warnings(const Result& first, const StepEvidence& evidence,
        find.on_each_text(wasteful_compressor, "In {}, {} sends more bytes than no compression.")},
       {Warning::kOtherLinkCosts, find.other_link_costs()},
       {Warning::kOtherCompressorCosts, other_compressor_costs(first)},
+      {Warning::kMispredicted,
+       find.on_flagged({Flag::kMispredicted},
+                       "In {}, the prediction that chose the buckets missed the step by over 10 %, "
+                       "so better ones may exist.")},
       {Warning::kUncertainPlans, find.uncertain_plans()},
       {Warning::kSearchGaveUp, find.ended_searches()},
       {Warning::kWithoutZeroWaits,

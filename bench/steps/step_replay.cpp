@@ -140,7 +140,8 @@ Samples StepReplay::take_samples(LoadedCase& loaded, std::int64_t steps) {
   }
   loaded.settings.while_measuring = {};
   measured.stopped = name_of(Stop::kMaximum);
-  if (loaded.settings.watches_host && !measured.enqueue_ns) loaded.timed.time_enqueueing(0);
+  if (loaded.settings.watches_host && !measured.enqueue_ns)
+    loaded.timed.time_enqueueing(measured.estimate_ns, 0);
   loaded.timed.finish_timeline(kOverlapSteps);
   stop_if_interrupted(loaded.ranks);
   Samples samples{loaded.result};

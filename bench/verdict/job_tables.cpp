@@ -21,7 +21,7 @@ std::string milliseconds(Nanoseconds time) { return fixed(time / 1e6, 1); }
 
 // Adds the remarks that only GPU runs have.
 void add_remarks(std::vector<std::string>& remarks, const CaseRecord& record) {
-  if (const auto reasons = record.timed.clocks.throttled_by(); !reasons.empty()) {
+  if (const auto reasons = record.timed.clocks.slowed_by(); !reasons.empty()) {
     remarks.push_back("clocks lowered by " + join(reasons, " and "));
   }
   if (!record.outcome.not_used.empty()) remarks.push_back(record.outcome.not_used);

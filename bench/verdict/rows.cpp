@@ -222,6 +222,23 @@ std::optional<double> missed_ratio(const StepEvidence& evidence, std::size_t ind
   return reached;
 }
 
+// On a GPU, the layer times include any gaps that the host left while they were timed.
+bool is_mispredicted(const StepEvidence& evidence, std::size_t index) {
+  constexpr double kTolerance = 0.1;
+  const auto error = evidence.mean_of({index}, [](const CaseRecord& record) {
+    const std::string& strategy = record.choice.strategy;
+    const bool is_built_in = std::ranges::contains(strategy_ids(), strategy);
+    const bool follows_prediction = is_built_in &&
+                                    !is_fixed_rule(strategy, record.choice.options) &&
+                                    record.planned.probes.empty();
+    const bool is_judged = follows_prediction && record.set.compute && record.predicted.step_ns &&
+                           is_timed(record) && !sends_nothing(record.outcome.flags);
+    return is_judged ? std::optional(*record.predicted.step_ns / record.timed.summary->median - 1)
+                     : std::nullopt;
+  });
+  return error && std::abs(*error) > kTolerance;
+}
+
 // A failure is worst, and a case that one launch left out has no pooled time.
 int severity(CaseStatus status) {
   if (status == CaseStatus::kFailed) return 3;
@@ -275,6 +292,7 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   row.compute_alone_ns = evidence.mean_of({index}, std::mem_fn(&CaseRecord::compute_alone_ns));
   row.comm_ratio = evidence.mean_of({index}, comm_ratio_of);
   if (stalling_of(evidence, index)) row.flags.add(Flag::kStalledSteps);
+  if (is_mispredicted(evidence, index)) row.flags.add(Flag::kMispredicted);
   row.half_weights = gathers_16_bit_weights(evidence.cases()[index]);
   row.missed_ratio = missed_ratio(evidence, index);
   return row;

@@ -13,6 +13,16 @@ constexpr Bytes kWorkspacePerElement = 16;
 constexpr Bytes kMinWorkspace = Bytes{32} << 20;
 constexpr Bytes kMaxWorkspace = Bytes{1} << 30;
 
+// Tensor cores need channels in multiples of eight, so cuDNN's fast algorithms pad a copy of any
+// other tensor, such as an image. Without room for it, cuDNN falls back to a far slower one.
+Bytes padded_copies(const Convolution& shape) {
+  const auto padded = [](std::int64_t elements, std::int64_t channels) -> Bytes {
+    constexpr Bytes kWidestElement = 4;
+    return channels % 8 == 0 ? 0 : kWidestElement * (elements / channels) * (channels / 8 + 1) * 8;
+  };
+  return padded(shape.inputs(), shape.in_channels) + padded(shape.outputs(), shape.out_channels);
+}
+
 // The kernel moves vectors of up to 8 elements. A short period, such as the output of a loss,
 // would leave most threads idle. It is lengthened to a size that still stays in the L2 cache.
 MemorySweep in_vectors(const MemorySweep& sweep) {
@@ -30,7 +40,8 @@ MemorySweep in_vectors(const MemorySweep& sweep) {
 
 Bytes convolution_workspace(const Convolution& shape) {
   const std::int64_t elements = shape.inputs() + shape.weights() + shape.outputs();
-  return std::clamp(kWorkspacePerElement * elements, kMinWorkspace, kMaxWorkspace);
+  return std::max(std::clamp(kWorkspacePerElement * elements, kMinWorkspace, kMaxWorkspace),
+                  kMinWorkspace + padded_copies(shape));
 }
 
 GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn, DType stored,

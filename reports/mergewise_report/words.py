@@ -23,6 +23,7 @@ FLAGS = {
     "unstable": "warm-up never settled",
     "drift": "time drifted",
     "stalled_steps": "some steps stalled",
+    "mispredicted": "its plan follows a wrong prediction",
     "untypical_timeline": "its hidden share is from an untypical step",
     "other_link_costs": "its plan assumes other costs of collectives",
     "other_compressor_costs": "its plan assumes other compressor costs",
@@ -324,7 +325,7 @@ def _flag_banners(result):
         ),
         "host_bound": (
             "The GPU waited for its host",
-            "Enqueueing a step took about as long as the step, so the host set the pace. That wait hides no "
+            "Enqueueing a step took about as long as its compute, so the host set the pace. That wait hides no "
             "communication. Use a larger batch, and give each rank two CPUs.",
         ),
         "sending_is_compute": (
@@ -338,6 +339,10 @@ def _flag_banners(result):
              if any(c.link and c.link.overrun_ns is not None for c in result.cases) else
              "The time differs from the prediction by more than 5 %, although the link was emulated. ")
             + "These cases measured this machine, not the link.",
+        ),
+        "mispredicted": (
+            "The plan follows a wrong prediction",
+            "The prediction that chose the buckets missed the step by over 10 %, so better ones may exist.",
         ),
         "stalled_steps": (
             "Some steps stalled",

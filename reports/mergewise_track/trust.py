@@ -13,6 +13,7 @@ MEANINGS = {
     "few_samples": "got fewer than 10 samples",
     "unstable": "did not settle during warm-up",
     "machine_bound": "measured the machine instead of the emulated link",
+    "host_bound": "measured the host instead of the GPU",
     "drift": "drifted during the measurement",
 }
 

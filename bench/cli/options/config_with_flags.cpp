@@ -72,26 +72,10 @@ bool changes_models(const JobFlags& flags) {
          model.sequence_length > 0 || model.lora > 0;
 }
 
-// Returns what --model would have to be, to name all models of the config.
-std::vector<std::string> listed_models(const SimulateConfig& config) {
-  std::vector<std::string> models;
-  for (const WorkloadConfig& job : config.workloads) {
-    if (!job.profile.empty()) {
-      throw InputError(
-          fmt::format("the profile {} has its own layer times: leave out flags such as --batch and "
-                      "--arithmetic",
-                      job.profile.string()));
-    }
-    const std::string model = job.model.empty() ? job.file.string() : job.model;
-    add_if_new(models, model);
-  }
-  return models;
-}
-
 void use_model_flags(JobFlags flags, SimulateConfig& config) {
   if (flags.models.empty() && !changes_models(flags)) return;
   if (flags.models.empty()) {
-    flags.models = listed_models(config);
+    flags.models = listed_models(config.workloads);
   } else if (!config.ranks_clusters) {
     config.name = name_with_models(config.name, flags.models);
   }

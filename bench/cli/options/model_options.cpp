@@ -82,6 +82,7 @@ std::vector<WorkloadConfig> jobs_of_model(const WorkloadConfig& model,
     if (is_listed && !has_same_model(entry, model)) continue;
     WorkloadConfig job = is_listed ? overridden_job(entry, model, has_batch) : model;
     job.comm_ratio = entry.comm_ratio;
+    if (has_batch) job.keeps_batch = true;
     if (!is_listed && !has_batch && job.comm_ratio) detail::use_batch_of_ratio(job);
     add_if_new(jobs, job);
   }
@@ -297,6 +298,20 @@ std::vector<std::string> replace_models(std::vector<WorkloadConfig>& jobs,
     }
   }
   return notes;
+}
+
+std::vector<std::string> listed_models(const std::vector<WorkloadConfig>& jobs) {
+  std::vector<std::string> models;
+  for (const WorkloadConfig& job : jobs) {
+    if (!job.profile.empty()) {
+      throw InputError(
+          fmt::format("the profile {} has its own layer times: leave out flags such as --batch and "
+                      "--arithmetic",
+                      job.profile.string()));
+    }
+    add_if_new(models, job.model.empty() ? job.file.string() : job.model);
+  }
+  return models;
 }
 
 std::string name_with_models(const std::string& config, const std::vector<std::string>& models) {

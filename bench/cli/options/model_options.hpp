@@ -99,6 +99,10 @@ using WorkloadMaker =
                                                       const std::vector<WorkloadConfig>& models,
                                                       bool has_batch);
 
+/// Returns what --model would have to be, to name all models of a config. Throws InputError if it
+/// has a profile.
+[[nodiscard]] std::vector<std::string> listed_models(const std::vector<WorkloadConfig>& jobs);
+
 /// Returns a name for a result's directory, such as "standard-resnet50". `config` may be empty.
 [[nodiscard]] std::string name_with_models(const std::string& config,
                                            const std::vector<std::string>& models);

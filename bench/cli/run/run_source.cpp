@@ -87,13 +87,16 @@ void use_models(const RunArguments& arguments, RunSource& source) {
     throw InputError(
         "--arithmetic beside a config chooses modeled layer times: add --gpu, or set "
         "`compute.precision` in the config");
-  const std::vector<WorkloadConfig> models = workloads_of(flags, arguments.lists);
-  if (models.empty()) return;
   RunRequest& request = source.request;
+  ModelLists lists = arguments.lists;
+  const bool names_models = !model_words(arguments).empty();
+  if (!names_models && !lists.batches.empty()) lists.models = listed_models(request.workloads);
+  const std::vector<WorkloadConfig> models = workloads_of(flags, lists);
+  if (models.empty()) return;
   std::ranges::move(replace_models(request.workloads, models, !arguments.lists.batches.empty()),
                     std::back_inserter(source.notes));
   request.name = name_with_models(request.name, model_words(arguments));
-  source.owner = JobOwner::kUser;
+  if (names_models) source.owner = JobOwner::kUser;
   if (flags.accumulation > 0) request.accumulation = flags.accumulation;
   if (!flags.accelerator.empty()) {
     request.compute.accelerator = flags.accelerator;

@@ -71,6 +71,8 @@ PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, Lo
   set.job = &job;
   RatioRule rule = settings.config.ratio_rule;
   if (settings.real_compute && !settings.on_gpus()) use_cpu_times(job.workload, rule);
+  if (settings.real_compute && job.source.keeps_batch && rule.min_backward_ns > 0)
+    rule.min_backward_ns = job.workload.backward_ns();
   const int ranks = set.ranks;
   SetCosts costs = costs_of(settings, set, job.workload,
                             ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
@@ -254,7 +256,9 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
     } else if (!set.skipped.empty()) {
       strategies += " (skipped: " + strategies_text(set.skipped) + ")";
     }
-    const bool chosen = job.ratio && job.ratio->by_batch;
+    const bool keeps_batch =
+        job.source.keeps_batch && settings.config.ratio_rule.min_backward_ns > 0;
+    const bool chosen = job.ratio && job.ratio->by_batch && !keeps_batch;
     const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
     const std::string network = job.network ? ", " + job.network->title() : "";
     rows.push_back({job.workload.name + batch + requested_ratio_text(job.ratio) + network,

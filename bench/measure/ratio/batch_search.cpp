@@ -16,6 +16,11 @@ std::int64_t largest_batch(const std::function<bool(std::int64_t)>& fits) {
   return largest;
 }
 
+Nanoseconds BatchSearch::time_of(std::int64_t batch) {
+  if (!times_.contains(batch)) times_[batch] = std::max(backward_(batch), 1.0);
+  return times_[batch];
+}
+
 // Returns the next batch to measure. If no other batch can be nearer to the target, it returns one
 // that was already measured.
 std::int64_t BatchSearch::next_batch(Nanoseconds target_ns) const {
@@ -47,16 +52,17 @@ std::pair<std::int64_t, Nanoseconds> BatchSearch::nearest(Nanoseconds target_ns)
   for (int i = 0; i < kMaxMeasurements && (times_.empty() || miss(best()) > 0.03); ++i) {
     const std::int64_t batch = next_batch(target_ns);
     if (times_.contains(batch)) break;
-    times_[batch] = std::max(backward_(batch), 1.0);
+    time_of(batch);
   }
   return best();
 }
 
+std::pair<std::int64_t, Nanoseconds> BatchSearch::at_most(std::int64_t batch) {
+  batch = std::min(batch, largest_);
+  return {batch, time_of(batch)};
+}
+
 std::pair<std::int64_t, Nanoseconds> BatchSearch::reaching(Nanoseconds least_ns) {
-  const auto time_of = [&](std::int64_t batch) {
-    if (!times_.contains(batch)) times_[batch] = std::max(backward_(batch), 1.0);
-    return times_[batch];
-  };
   // Twice the batch takes at most twice as long, so the powers of two in between need no timing.
   std::int64_t batch = 1;
   while (time_of(batch) < least_ns && 2 * batch <= largest_) {
@@ -65,7 +71,14 @@ std::pair<std::int64_t, Nanoseconds> BatchSearch::reaching(Nanoseconds least_ns)
       batch *= 2;
   }
   // A pass that no longer fits a cache can grow faster than its batch.
-  while (batch > 1 && time_of(batch) >= 2 * least_ns && time_of(batch / 2) >= least_ns) batch /= 2;
+  // If it grows far faster, a library has fallen back to a slow kernel, which no training would
+  // keep.
+  constexpr double kMostGrowth = 4;
+  const auto prefers_half = [&] {
+    const Nanoseconds half_ns = time_of(batch / 2);
+    return half_ns >= least_ns || time_of(batch) > kMostGrowth * half_ns;
+  };
+  while (batch > 1 && time_of(batch) >= 2 * least_ns && prefers_half()) batch /= 2;
   return {batch, time_of(batch)};
 }
 

@@ -27,14 +27,18 @@ class BatchSearch {
   /// may stop within 3 % of the target. It grows the batch by at most a factor of four at a time.
   [[nodiscard]] std::pair<std::int64_t, Nanoseconds> nearest(Nanoseconds target_ns);
 
+  /// Returns this batch, or else the largest that fits, with its time.
+  [[nodiscard]] std::pair<std::int64_t, Nanoseconds> at_most(std::int64_t batch);
   /// Returns the smallest power of two that takes at least this long, or else the largest that
-  /// fits, with its time.
+  /// fits, with its time. It keeps half of that if doubling the batch more than quadruples the
+  /// time.
   [[nodiscard]] std::pair<std::int64_t, Nanoseconds> reaching(Nanoseconds least_ns);
   /// Returns the smallest batch that was measured to take at least this long, with its time.
   [[nodiscard]] std::optional<std::pair<std::int64_t, Nanoseconds>> measured_from(
       Nanoseconds least_ns) const;
 
  private:
+  Nanoseconds time_of(std::int64_t batch);
   [[nodiscard]] std::int64_t next_batch(Nanoseconds target_ns) const;
 
   Timer backward_;

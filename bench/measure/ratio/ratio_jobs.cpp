@@ -95,6 +95,10 @@ MinLatencyLink RatioJobs::link_of(const Job& job) const {
                           site_.ranks_per_host(*job.given));
 }
 
+bool RatioJobs::keeps_batch(const Job& job) const {
+  return job.given->source.keeps_batch && site_.rule.min_backward_ns > 0;
+}
+
 bool RatioJobs::adapts_link(const Job& job, const RatioTerms& terms) const {
   return site_.link_follows_batch || needs_slower_link(job.chosen.fit, terms, site_.rule);
 }
@@ -115,6 +119,11 @@ void RatioJobs::expect_batch(Job& job) const {
   const RatioTerms terms = link_of(job).terms;
   job.needs_search = true;
   job.backward_ns = terms.all_reduce_ns / job.chosen.fit.requested;
+  if (keeps_batch(job)) {
+    job.backward_ns = std::max(job.backward_ns, job.given->workload.backward_ns());
+    fit_link(job, terms);
+    return;
+  }
   if (!adapts_link(job, terms)) return;
   // The first power of two that reaches a length takes between once and twice as long.
   job.backward_ns = std::numbers::sqrt2 * site_.rule.min_backward_ns;
@@ -126,6 +135,10 @@ void RatioJobs::fit_batch(Job& job, BatchSearch& search) const {
   std::int64_t& batch = job.chosen.batch;
   RatioFit& fit = job.chosen.fit = job.given->ratio.value();
   auto [terms, latency_only] = link_of(job);
+  if (keeps_batch(job)) {
+    std::tie(batch, job.backward_ns) = search.at_most(job.given->workload.batch);
+    if (fit_link(job, terms)) return;
+  }
   if (adapts_link(job, terms)) {
     std::tie(batch, job.backward_ns) = search.reaching(site_.rule.min_backward_ns);
     if (fit_link(job, terms)) return;

@@ -72,6 +72,7 @@ class RatioJobs {
   };
 
   [[nodiscard]] MinLatencyLink link_of(const Job& job) const;
+  [[nodiscard]] bool keeps_batch(const Job& job) const;
   [[nodiscard]] bool adapts_link(const Job& job, const RatioTerms& terms) const;
   bool fit_link(Job& job, const RatioTerms& terms) const;
   void expect_batch(Job& job) const;

@@ -10,6 +10,7 @@
 #include "bench/measure/cluster_check/stragglers.hpp"
 #include "bench/measure/run/stored_costs.hpp"
 #include "bench/plan/messages.hpp"
+#include "bench/result/gpu_flags.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
@@ -28,9 +29,6 @@ constexpr std::size_t kFewSamples = 10;
 // If collectives that end later than the emulated link allows cost more than this share of the
 // step, the machine's speed was measured instead of the link's.
 constexpr double kMachineBound = 0.05;
-// A host that needs this share of the step to enqueue it cannot stay ahead of the GPU, because
-// launches are spread unevenly over a step.
-constexpr double kHostBound = 0.8;
 // The modeled layer times are often off by a quarter, so a smaller factor says nothing.
 constexpr double kEagerFactor = 1.5;
 
@@ -90,7 +88,7 @@ bool sending_is_compute(const SetRecords& of) {
 
 void set_flags(CaseRecord& record, bool cut_short) {
   if (record.outcome.flags.has(Flag::kVirtualClock)) record.timed.verified = false;
-  if (!record.timed.clocks.throttled_by().empty()) record.outcome.flags.add(Flag::kThrottled);
+  set_gpu_flags(record);
   if (cut_short) record.outcome.flags.add(Flag::kSearchCutShort);
   if (record.planned.other_plan) {
     const auto [shorter, longer] =
@@ -105,8 +103,6 @@ void set_flags(CaseRecord& record, bool cut_short) {
   }
   if (!record.timed.summary) return;
   if (record.timed.summary->count < kFewSamples) record.outcome.flags.add(Flag::kFewSamples);
-  if (record.recorded.enqueue_ns > kHostBound * record.timed.summary->median)
-    record.outcome.flags.add(Flag::kHostBound);
   if (record.timed.link &&
       record.timed.link->overrun_ns > kMachineBound * record.timed.summary->median) {
     record.outcome.flags.add(Flag::kMachineBound);
@@ -314,7 +310,8 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
                                    record.job.ranks,
                                    measured.link.collectives,
                                    measured.link.overran,
-                                   overrun_cost(record, measured)};
+                                   overrun_cost(record, measured),
+                                   measured.link_blocks};
   }
   std::copy_if(measured.spans.begin(), measured.spans.end(),
                std::back_inserter(record.recorded.spans),

@@ -103,12 +103,13 @@ void warn_if_incomplete(const Result& result, const RunConfig& config,
     remedy = "finish it with --resume " + all +
              (next == all ? "" : ", or go on in parts with at least " + next);
   }
+  const std::size_t open =
+      static_cast<std::size_t>(count_partial(result.cases)) + shortfall.unstarted_cases;
   fmt::print(stderr,
-             "mergewise: the budget of {} ran out before {} of {} cases were measured, so the "
-             "result is not complete: {}\n",
-             human_time(config.budget_ns),
-             static_cast<std::size_t>(count_partial(result.cases)) + shortfall.unstarted_cases,
-             result.cases.size() + shortfall.unstarted_cases, remedy);
+             "mergewise: the budget of {} ran out, and {} of {} cases {}, so the result is not "
+             "complete: {}\n",
+             human_time(config.budget_ns), open, result.cases.size() + shortfall.unstarted_cases,
+             open == 1 ? "remains" : "remain", remedy);
 }
 
 // Sends the table of finished cases to every rank, since rank 0 may be the one that fails.

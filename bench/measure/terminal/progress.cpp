@@ -25,8 +25,9 @@ Progress::Progress(bool enabled) : enabled_(enabled), terminal_(isatty(STDERR_FI
 
 void Progress::show(const std::string& where, const std::string& detail, Nanoseconds time_left) {
   if (!enabled_) return;
-  const std::string left =
-      time_left > 0 ? fmt::format(", at most {:.0f} s left", time_left / 1e9) : std::string();
+  const std::string left = time_left >= 1e9
+                               ? fmt::format(", at most {:.0f} s left in this job", time_left / 1e9)
+                               : std::string();
   if (terminal_) {
     std::string line = fmt::format("{}{}{}{}", where, left, detail.empty() ? "" : "  ", detail);
     line = line.substr(0, terminal_width() - 1);

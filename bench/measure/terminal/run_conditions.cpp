@@ -98,6 +98,18 @@ std::string stand_in_sentence(const Result& result) {
                      job.ranks);
 }
 
+// Eight thread blocks slow some GEMMs down far more than two do, and NCCL's own number may differ.
+std::string held_blocks_sentence(std::span<const CaseRecord> cases) {
+  std::set<int> blocks;
+  for (const CaseRecord& record : cases) {
+    if (record.timed.link && record.timed.link->blocks > 0)
+      blocks.insert(record.timed.link->blocks);
+  }
+  if (blocks.empty()) return "";
+  const std::string fewest = blocks.size() > 1 ? fmt::format("{} to ", *blocks.begin()) : "";
+  return fmt::format(" A collective holds {}{}.", fewest, counted(*blocks.rbegin(), "SM"));
+}
+
 // MergeComp's paper times the candidates of its search.
 std::string predicted_search_sentence(const Result& result) {
   const bool is_predicted = std::ranges::any_of(result.cases, [](const CaseRecord& record) {
@@ -119,9 +131,10 @@ std::string compute_and_link(const Result& result) {
   const auto on_gpus = std::ranges::find_if(
       result.cases, [](const CaseRecord& record) { return record.set.compute.has_value(); });
   if (on_gpus != result.cases.end()) compute += " in " + on_gpus->set.compute.value().precision;
-  return fmt::format(
-      "Compute: {}.{} Link: {}.{}", compute, simulated ? " Compressors: simulated." : "",
-      with_latency(link_phrase(result.cases), result.cases), stand_in_sentence(result));
+  return fmt::format("Compute: {}.{} Link: {}.{}{}", compute,
+                     simulated ? " Compressors: simulated." : "",
+                     with_latency(link_phrase(result.cases), result.cases),
+                     stand_in_sentence(result), held_blocks_sentence(result.cases));
 }
 
 std::string range_of_factors(const std::vector<double>& values) {
@@ -211,6 +224,24 @@ std::string rates_sentence(const Result& result) {
                      least == most ? least : least + " to " + most);
 }
 
+// The table has the batches that were fitted to a ratio, and tells those of one model apart.
+std::string batches_phrase(std::span<const CaseRecord> cases, const MeasuredJobs& jobs) {
+  std::set<std::int64_t> all;
+  std::vector<std::string> of_models;
+  std::set<std::string> models;
+  bool has_ratio = false;
+  for (const auto& [job, index] : jobs) {
+    const JobRecord& own = cases[index].job;
+    all.insert(own.batch);
+    models.insert(own.model);
+    add_if_new(of_models, fmt::format("{} for {}", own.batch, own.model));
+    has_ratio = has_ratio || own.ratio_fit;
+  }
+  if (all.size() == 1) return fmt::format(" at batch {}", *all.begin());
+  const bool are_in_table = has_ratio || of_models.size() > models.size();
+  return are_in_table ? "" : " at batch " + join_with_and(of_models);
+}
+
 std::string job_line(const Result& result, const StrategyVerdict& verdict) {
   const std::span<const CaseRecord> cases = result.cases;
   MeasuredJobs jobs;
@@ -228,7 +259,7 @@ std::string job_line(const Result& result, const StrategyVerdict& verdict) {
   const bool scales = has_scaling_tables(cases, verdict);
   if (jobs.size() > 1 && !(scales && all_have(&JobRecord::model) && all_have(&JobRecord::batch))) {
     line = fmt::format("Jobs: {}", jobs.size());
-    if (all_have(&JobRecord::batch)) line += fmt::format(" at batch {}", first.job.batch);
+    line += batches_phrase(cases, jobs);
     if (first.job.grad_dtype != DType::kFloat32 && all_have(&JobRecord::grad_dtype))
       line += fmt::format(", with {} gradients", name_of(first.job.grad_dtype));
     line += ", with ";

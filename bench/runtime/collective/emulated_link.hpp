@@ -46,6 +46,8 @@ class EmulatedLink {
   /// The link owns it.
   [[nodiscard]] virtual Communicator& communicator() = 0;
   [[nodiscard]] virtual LinkCounts counts() const = 0;
+  /// Returns the thread blocks of a collective if this link launches them itself, and otherwise 0.
+  [[nodiscard]] virtual int blocks() const { return 0; }
   /// Replaces the network that it was made with.
   virtual void hold_to(HeldNetwork network) = 0;
 };

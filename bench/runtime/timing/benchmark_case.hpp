@@ -79,6 +79,7 @@ struct BenchmarkCaseResult {
   bool settled = false;  ///< It needs no warm-up, or two successive blocks of it agreed.
   std::string stopped;   ///< "target", "max", "budget", "signal"
   LinkCounts link;       ///< of those ranks, over the measured blocks
+  int link_blocks = 0;   ///< EmulatedLink::blocks() on this rank
   /// With a compressor, the totals since verification, summed over the ranks.
   std::optional<MessageTotals> messages;
   std::optional<Nanoseconds> enqueue_ns;  ///< of a step, on the slowest host thread

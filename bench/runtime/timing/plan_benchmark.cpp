@@ -279,7 +279,10 @@ class PlanBenchmark {
       result.spans = twin->spans;
       return;
     }
-    if (settings_.watches_host) timed_[i].time_enqueueing(closing_time(i));
+    if (settings_.watches_host) {
+      const std::vector<Nanoseconds>& alone = result_.compute_alone_ns;
+      timed_[i].time_enqueueing(alone.empty() ? estimate(i) : median(alone), closing_time(i));
+    }
     if (settings_.graphs && ranks_.remaining() >= closing_time(i)) timed_[i].compare_launches();
     const bool records_apart = !timed_[i].records_timed_steps();
     if (records_apart && settings_.interleave_compute_alone &&

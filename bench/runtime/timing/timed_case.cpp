@@ -43,6 +43,7 @@ TimedCase::TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& ask
       settings_(settings),
       result_(result) {
   result_.same_plan_as = asked.same_plan_as;
+  if (link() != nullptr) result_.link_blocks = link()->blocks();
   if (replayer_ != nullptr) plan_ = replayer_->prepare(asked.plan);
   plan_.stream = asked.stream;
   recorded_.rank = ranks.control().rank();
@@ -113,8 +114,7 @@ void TimedCase::warm_up(const WarmupHooks& hooks) {
 }
 
 LinkCounts TimedCase::link_counts() const {
-  const EmulatedLink* const link = asked_.link != nullptr ? asked_.link : settings_.link;
-  return link != nullptr ? link->counts() : LinkCounts{};
+  return link() != nullptr ? link()->counts() : LinkCounts{};
 }
 
 void TimedCase::add_overrun(const LinkCounts& before, std::size_t steps) {
@@ -169,7 +169,7 @@ void TimedCase::clear_samples() {
 }
 
 // A disturbance only adds time. A rank's best attempt counts, and a short time needs no other.
-void TimedCase::time_enqueueing(Nanoseconds reserve_ns) {
+void TimedCase::time_enqueueing(Nanoseconds compute_ns, Nanoseconds reserve_ns) {
   begin_pass("timing the host", "enqueueing");
   std::vector<double> best{std::numeric_limits<double>::infinity()};
   const int attempts = std::min(3, static_cast<int>(result_.samples_ns.size()));
@@ -178,7 +178,7 @@ void TimedCase::time_enqueueing(Nanoseconds reserve_ns) {
     const Nanoseconds longest =
         from_bytes<double>(ranks_.combine(to_bytes(best), elementwise_max)).at(0);
     result_.enqueue_ns = longest;
-    if (longest < result_.estimate_ns / 2) return;
+    if (longest < compute_ns / 2) return;
   }
 }
 

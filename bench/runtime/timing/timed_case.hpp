@@ -44,9 +44,9 @@ class TimedCase {
   void time_block(int max_steps, std::size_t index = 0);
   /// Forgets the timed steps and their timelines.
   void clear_samples();
-  /// Times how long the host needs to enqueue a step. It gives up once less than `reserve_ns` of
-  /// the budget is left.
-  void time_enqueueing(Nanoseconds reserve_ns);
+  /// Times how long the host needs to enqueue a step. It tries again if that is near `compute_ns`,
+  /// and gives up once less than `reserve_ns` of the budget is left.
+  void time_enqueueing(Nanoseconds compute_ns, Nanoseconds reserve_ns);
   /// Times steps with the plan's graph and without it.
   void compare_launches();
   /// Makes the breakdown and the timeline. If fewer than `least_steps` timed steps were recorded,
@@ -69,6 +69,9 @@ class TimedCase {
   [[nodiscard]] int block() const { return ranks_.block_of(result_.estimate_ns); }
   [[nodiscard]] int half_block() const { return (block() + 1) / 2; }
   void begin_pass(const char* phase, const char* range, std::function<void()> while_running = {});
+  [[nodiscard]] const EmulatedLink* link() const {
+    return asked_.link != nullptr ? asked_.link : settings_.link;
+  }
   [[nodiscard]] LinkCounts link_counts() const;
   [[nodiscard]] std::vector<Nanoseconds> record_block(int steps);
   void add_overrun(const LinkCounts& before, std::size_t steps);

@@ -97,16 +97,23 @@ double ContendedClock::speed(const Stream& stream) const {
   for (const Stream* const other : busy_) {
     if (const Kernel* const kernel = running(*other)) held += kernel->sms;
   }
-  return std::max(1 - held / sms_, kLowestSpeed);
+  // A GEMM's last wave of tiles no longer fits. On an H200, 2, 8 and 16 of 132 SMs cost GEMMs about
+  // 5, 25 and 55 %.
+  constexpr double kCostOfShare = 4.1;
+  constexpr double kMostCost = 0.6;
+  const double share = held / sms_;
+  return std::clamp(1 - share, kLowestSpeed, 1 / (1 + std::min(kCostOfShare * share, kMostCost)));
 }
 
-// A GPU hands out the blocks of kernels in the order of their launches, unless a priority is
-// higher.
+// A collective needs whole SMs, which a GEMM frees only when it ends, whatever the priorities are.
+// The short blocks of a pass over memory give way to a higher priority. One thread fits anywhere.
 bool ContendedClock::queues_behind_a_layer(const Stream& stream) const {
-  if (std::get<Kernel>(stream.tasks_.front().what).is_layer()) return false;
+  const Kernel& own = std::get<Kernel>(stream.tasks_.front().what);
+  if (own.is_layer() || own.kind == Kernel::Kind::kTimer) return false;
   return std::ranges::any_of(busy_, [&](const Stream* other) {
     const Kernel* const kernel = running(*other);
-    return kernel != nullptr && kernel->is_layer() && other->priority_ <= stream.priority_;
+    if (kernel == nullptr || !kernel->is_layer()) return false;
+    return kernel->kind == Kernel::Kind::kGemm || other->priority_ <= stream.priority_;
   });
 }
 

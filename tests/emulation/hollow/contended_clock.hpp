@@ -19,7 +19,7 @@ namespace mergewise::hollow {
 
 struct Kernel {
   enum class Kind {
-    kGemm,        ///< It slows down by the share of the SMs that others hold.
+    kGemm,        ///< It slows down while others hold SMs.
     kMemoryPass,  ///< It fills the GPU like a GEMM, but keeps its speed.
     kCollective,
     kWait,  ///< of an emulated or a slowed link

@@ -81,6 +81,11 @@ class SingleGpuLink final : public Communicator, public EmulatedLink {
 
   [[nodiscard]] Communicator& communicator() override { return *this; }
   [[nodiscard]] LinkCounts counts() const override { return read_link_counts(device_, *counts_); }
+  [[nodiscard]] int blocks() const override {
+    const unsigned usual =
+        network_.gbps < kFastNetworkGbps ? kSlowNetworkBlocks : kFastNetworkBlocks;
+    return given_blocks_.value_or(static_cast<int>(usual));
+  }
   void hold_to(HeldNetwork network) override { network_ = std::move(network); }
 
  private:
@@ -88,11 +93,6 @@ class SingleGpuLink final : public Communicator, public EmulatedLink {
 
   static Bytes bytes_of(std::size_t count, DType dtype) {
     return static_cast<Bytes>(count) * size_of(dtype);
-  }
-
-  [[nodiscard]] unsigned blocks() const {
-    if (given_blocks_) return static_cast<unsigned>(*given_blocks_);
-    return network_.gbps < kFastNetworkGbps ? kSlowNetworkBlocks : kFastNetworkBlocks;
   }
 
   // Occupies the GPU for the modeled time of a collective on the `size` bytes at `data`.
@@ -107,7 +107,7 @@ class SingleGpuLink final : public Communicator, public EmulatedLink {
             static_cast<std::uint64_t>(std::llround(sent.ring_bytes(network_.ranks))),
             static_cast<std::uint64_t>(duration),
             reinterpret_cast<OccupationCounts*>(counts_->data()), shared_bytes_},
-           blocks(), as_cuda(stream));
+           static_cast<unsigned>(blocks()), as_cuda(stream));
   }
 
   CudaDevice& device_;

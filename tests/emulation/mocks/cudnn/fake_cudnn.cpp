@@ -76,7 +76,7 @@ constexpr int kBadParameter = 2000;
 constexpr int kArchMismatch = 3007;
 constexpr int kExecutionFailed = 5000;
 constexpr int kUsableAlgorithm = 1;
-constexpr std::size_t kNeededWorkspace = 4096;
+constexpr std::size_t kLeastWorkspace = 4096;
 
 enum class Role { kForward, kData, kFilter };
 
@@ -204,6 +204,13 @@ void convolve(const Request& request) {
   fake_cuda::mark_written(tensors[2].data, tensors[2].bytes());
 }
 
+// Like cuDNN's fast algorithms, it pads the channels of its input to a multiple of eight.
+std::size_t needed_workspace(const Request& request) {
+  const Tensor& x = request.tensors[request.order()[0]];
+  const auto channels = static_cast<std::size_t>(x.size[1]);
+  return kLeastWorkspace + (channels % 8 == 0 ? 0 : x.bytes() / channels * (channels / 8 + 1) * 8);
+}
+
 // Only the last result is usable. The others failed, need too much memory, or refuse to run.
 int find(const Request& request, int wanted, int* found, Algorithm* results) {
   if (fake_cuda::note({.name = "cudnnFind"}) != cudaSuccess ||
@@ -212,10 +219,11 @@ int find(const Request& request, int wanted, int* found, Algorithm* results) {
   if (!is_sound(request)) return kBadParameter;
   const int math =
       request.window.math == CudnnApi::kFmaMath ? CudnnApi::kDefaultMath : request.window.math;
-  const std::array<Algorithm, 4> all{{{4, CudnnApi::kNotSupported, -1, 0, 0, math, {}},
-                                      {3, 0, 1, request.workspace_bytes + 1, 0, math, {}},
-                                      {2, 0, 2, 0, 0, math, {}},
-                                      {kUsableAlgorithm, 0, 3, kNeededWorkspace, 0, math, {}}}};
+  const std::array<Algorithm, 4> all{
+      {{4, CudnnApi::kNotSupported, -1, 0, 0, math, {}},
+       {3, 0, 1, request.workspace_bytes + 1, 0, math, {}},
+       {2, 0, 2, 0, 0, math, {}},
+       {kUsableAlgorithm, 0, 3, needed_workspace(request), 0, math, {}}}};
   const bool refused = fake_cuda::state().trouble == "refused_strides" &&
                        request.role == Role::kFilter && request.window.stride[0] > 1;
   *found = std::min(wanted, refused ? 3 : 4);
@@ -247,7 +255,8 @@ fake_cuda::Demand demand_of(const Request& request) {
 }
 
 int run(const char* name, const Request& request, int algorithm, float alpha, float beta) {
-  if (!is_sound(request) || alpha != 1 || beta != 0 || request.workspace_bytes < kNeededWorkspace)
+  if (!is_sound(request) || alpha != 1 || beta != 0 ||
+      request.workspace_bytes < needed_workspace(request))
     return kBadParameter;
   if (algorithm != kUsableAlgorithm) return CudnnApi::kNotSupported;
   record(request);
