@@ -51,7 +51,7 @@ function(mergewise_export name)
   install(FILES ${headers} DESTINATION include/mergewise/bench/${name} COMPONENT library)
 endfunction()
 
-mergewise_export(core compressor_spec.hpp device_kind.hpp dtype.hpp error.hpp options.hpp run_modes.hpp segment.hpp
+mergewise_export(core compressor_spec.hpp device_kind.hpp dtype.hpp error.hpp host_pace.hpp options.hpp run_modes.hpp segment.hpp
                  units.hpp)
 mergewise_export(config memory_config.hpp node.hpp run_config.hpp simulate_config.hpp)
 mergewise_export(cost algorithm.hpp cluster.hpp cost_model.hpp fit.hpp link_kind.hpp profile.hpp wire.hpp)

@@ -16,7 +16,7 @@ collective: nccl
 # The type of the gradients is another key, `grad_dtype`.
 # priority: normal puts the communication stream first. high raises both streams, and equal neither, as in DDP.
 # The default, own, gives each strategy the priority of its framework.
-compute: {mode: gemm}
+compute: {mode: gemm, host: none}
 
 # A single GPU has no peer, so a kernel emulates each collective: it moves as many bytes as among `ranks` GPUs, and lasts as
 # long as on this link. Plans and predictions are for that many ranks. A compressor receives only its own message.

@@ -25,7 +25,7 @@ strategies: [ddp]
 
 device: cuda
 collective: nccl
-compute: {mode: gemm}
+compute: {mode: gemm, host: none}
 
 # The number of your GPUs. With a single GPU, write `ranks: [1]` and uncomment the link. That shows only how much each
 # number of CTAs slows down compute.

@@ -27,7 +27,7 @@ strategies_by_compressor:
 search: replay    # `tuned` times its candidate plans as a user would, and MergeComp as its paper does.
 
 compute: {mode: gemm}
-compute_on_gpus: {mode: gemm, precision: mixed, priority: own, accelerator: h100}
+compute_on_gpus: {mode: gemm, precision: mixed, priority: own, host: none, accelerator: h100}
 
 # A single GPU has no peer, so it emulates one.
 ranks: all

@@ -23,6 +23,6 @@ strategies_by_compressor:
 search: model    # MergeComp predicts its candidate plans, since timing them in every job would take too long.
 
 # The accelerator's modeled times serve only `simulate` and the estimates of `--dry-run`.
-compute: {mode: gemm, accelerator: h100}
+compute: {mode: gemm, host: none, accelerator: h100}
 
 iterations: {block: 1, max: 10}

@@ -21,7 +21,7 @@ min_latency: 500us
 # CPUs wait for a V100's layer times, which are scaled to the ratio. GPUs run the layers' real GEMMs and convolutions,
 # as they do in the config `cluster`.
 compute: {mode: timed, accelerator: v100}
-compute_on_gpus: {mode: gemm, precision: mixed, priority: own, accelerator: h100}
+compute_on_gpus: {mode: gemm, precision: mixed, priority: own, host: none, accelerator: h100}
 
 # Each rival enters with the size or the cycle that the calibrated performance model finds best for the job.
 strategies:

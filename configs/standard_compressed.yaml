@@ -41,7 +41,7 @@ compute:
     dgc:
       compress: {model: linear, a_ns: 667000, b_ns_per_byte: 0.038889}
       decompress: {model: linear, a_ns: 230000, b_ns_per_byte: 0.016667}
-compute_on_gpus: {mode: gemm, precision: mixed, priority: own, accelerator: h100}
+compute_on_gpus: {mode: gemm, precision: mixed, priority: own, host: none, accelerator: h100}
 
 ranks: all
 link: {a_us: 500, gbps: 4, only_on_one_host: true, follows_batch: true}

@@ -4,6 +4,7 @@ mergewise_library(workloads
     accelerator.cpp
     activations.cpp
     backward_layers.cpp
+    eager_traffic.cpp
     layer_work.cpp
     loss_work.cpp
     measured_model.cpp

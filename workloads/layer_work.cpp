@@ -3,6 +3,7 @@
 #include "workloads/layer_work.hpp"
 
 #include "bench/core/error.hpp"
+#include "workloads/eager_traffic.hpp"
 
 #include <fmt/format.h>
 
@@ -135,6 +136,10 @@ std::vector<LayerWork> layer_work(const Model& model, std::int64_t batch) {
         traffic(layer, samples * layer.activations, work.output_elements, work.parameters);
     work.forward_bytes = kElementBytes * moved.forward;
     work.backward_bytes = layer.has_backward() ? kElementBytes * moved.backward : 0;
+    const bool is_loss = model.logits > 0 && layer.gemms.empty() &&
+                         layer.outputs() == model.logits && layer.kind == LayerKind::kActivation;
+    work.added_in_32_bits = eager_traffic(layer, work, is_loss, kElementBytes);
+    work.added_in_16_bits = eager_traffic(layer, work, is_loss, kElementBytes / 2);
     works.push_back(std::move(work));
   }
   return works;

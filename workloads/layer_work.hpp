@@ -14,6 +14,11 @@ namespace mergewise {
 /// The largest batch that any file, option or function takes.
 inline constexpr std::int64_t kMaxBatch = std::int64_t{1} << 20;
 
+struct PassTraffic {
+  Bytes forward = 0;
+  Bytes backward = 0;
+};
+
 /// The GEMMs and the memory traffic of one layer for one batch. The backward GEMMs compute the
 /// weight gradient and, except in the first layer, the input gradient.
 struct LayerWork {
@@ -32,6 +37,9 @@ struct LayerWork {
   bool transposed = false;      ///< The layer computes the input gradient of `convolution`.
   std::int64_t axes = 2;        ///< of a convolution's window
   bool weight_gradient = true;  ///< false for a frozen layer
+  /// What PyTorch's kernels on a GPU move in addition, by the arithmetic. See eager_traffic().
+  PassTraffic added_in_32_bits{};
+  PassTraffic added_in_16_bits{};
   [[nodiscard]] double forward_flops() const;  ///< two for each multiply-accumulate
   [[nodiscard]] double backward_flops() const;
 };

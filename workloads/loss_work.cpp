@@ -24,6 +24,7 @@ void add_loss_work(Workload& workload, const Model& model) {
   if (!loss) return;
   Model only_loss;
   only_loss.name = model.name;
+  only_loss.logits = model.logits;
   only_loss.layers = {*loss};
   const std::size_t index = workload.layers.size();
   workload.layers.push_back(layer_work(only_loss, workload.batch).front());

@@ -82,6 +82,8 @@ struct Layer {
   std::optional<Convolution> convolution{};  ///< for one sample; a model file may lack it
   /// The kernels of an activation function that eager PyTorch composes of several operators.
   std::int64_t eager_kernels = 1;
+  /// The outputs of its pooling times the area of their window, for one sample; 0 if unknown.
+  std::int64_t pooled = 0;
   bool transposed = false;  ///< The layer computes the input gradient of `convolution`.
   std::int64_t axes = 2;    ///< of a convolution's window; one axis counts as two
   /// A checkpoint repeats its block only until the last tensor is saved, so it may skip this layer.

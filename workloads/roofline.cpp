@@ -37,13 +37,16 @@ AchievedFractions achieved_by(const Model& model, const Layer& layer,
 
 /// Williams, Waterman and Patterson, "Roofline" (CACM 2009): a pass is bound by its arithmetic or
 /// by its memory traffic, here each at the achieved part of its peak.
-Nanoseconds pass_time(double flops, Bytes bytes, const AchievedFractions& achieved,
+Nanoseconds pass_time(double flops, Bytes bytes, Bytes added, const AchievedFractions& achieved,
                       const Accelerator& accelerator) {
   const double arithmetic = flops / (accelerator.peak_flops * achieved.flops);
   // The bytes are counted as fp32, and 16-bit tensors have half of them.
   const double moved = static_cast<double>(bytes) * (accelerator.has_16_bits() ? 0.5 : 1);
   const double memory = moved / (accelerator.memory_bytes_per_s * achieved.bandwidth);
-  return accelerator.layer_overhead_ns + 1e9 * std::max(arithmetic, memory);
+  // Other kernels move the added bytes, so they overlap with no arithmetic.
+  const double beside = static_cast<double>(added) /
+                        (accelerator.memory_bytes_per_s * accelerator.bandwidth_fraction);
+  return accelerator.layer_overhead_ns + 1e9 * (std::max(arithmetic, memory) + beside);
 }
 
 }  // namespace
@@ -54,13 +57,16 @@ LayerTimes roofline(const Model& model, const std::vector<LayerWork>& works,
   for (std::size_t index = 0; index < works.size(); ++index) {
     const LayerWork& work = works[index];
     AchievedFractions achieved = achieved_by(model, model.layers[index], accelerator);
-    achieved.bandwidth /= static_cast<double>(model.layers[index].eager_kernels);
+    // In 32 bits, an accelerator's fractions are fitted to runs that include this traffic.
+    const PassTraffic added = accelerator.has_16_bits() ? work.added_in_16_bits : PassTraffic{};
+    if (!accelerator.has_16_bits())
+      achieved.bandwidth /= static_cast<double>(model.layers[index].eager_kernels);
     times.forward.push_back(
-        pass_time(work.forward_flops(), work.forward_bytes, achieved, accelerator));
-    times.backward.push_back(
-        model.layers[index].has_backward()
-            ? pass_time(work.backward_flops(), work.backward_bytes, achieved, accelerator)
-            : 0);
+        pass_time(work.forward_flops(), work.forward_bytes, added.forward, achieved, accelerator));
+    times.backward.push_back(model.layers[index].has_backward()
+                                 ? pass_time(work.backward_flops(), work.backward_bytes,
+                                             added.backward, achieved, accelerator)
+                                 : 0);
   }
   return times;
 }

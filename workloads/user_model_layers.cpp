@@ -145,6 +145,7 @@ class LayerReader {
                      "output",
                      "inputs",
                      "activations",
+                     "pooled",
                      "products",
                      "convolution",
                      "axes",
@@ -176,6 +177,7 @@ class LayerReader {
     layer.inputs = node.at("inputs").as_integer(0, most);
     layer.activations = node.at("activations").as_integer(0, most);
     check_activations(node, layer);
+    if (const auto pooled = node.find("pooled")) layer.pooled = pooled->as_integer(0, most);
     if (const auto products = node.find("products")) {
       read_products(*products, layer);
     }

@@ -132,6 +132,7 @@ ConfigFingerprint fingerprint_of(const CalibrateArguments& arguments,
   fingerprint["the option --seed"] = std::to_string(request.seed);
   fingerprint["the option --variants"] = join(arguments.variants);
   fingerprint["the precision of the GEMMs"] = name_of(request.compute.precision);
+  fingerprint["--host"] = name_of(request.compute.host.value_or(HostMode::kNone));
   fingerprint["the source of layer times"] = request.measure_layers ? "real GEMMs" : "given times";
   return fingerprint;
 }

@@ -39,7 +39,7 @@ const Keys& own_keys(ConfigReader reader) {
 const std::map<std::string, Keys>& maps_of_a_run() {
   static const std::map<std::string, Keys> kMaps{
       {"compute",
-       {"mode", "accelerator", "precision", "priority", "convolutions", "compressors",
+       {"mode", "accelerator", "precision", "priority", "convolutions", "host", "compressors",
         "compressor_costs"}},
       {"link",
        {"a_us", "gbps", "ranks", "only_on_one_host", "only_on_one_gpu", "follows_batch", "clusters",

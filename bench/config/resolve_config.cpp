@@ -163,6 +163,18 @@ Precision precision_for(const RunRequest& request, const MachineFacts& machine, 
   return lacks_bf16 ? Precision::kFp16 : Precision::kBf16;
 }
 
+std::optional<HostMode> host_for(const RunRequest& request) {
+  if (!runs_on_gpus(request) || compute_mode_of(request) != ComputeMode::kGemm) return std::nullopt;
+  const auto asked = request.flags.host ? request.flags.host : requested_compute(request).host;
+  if (request.graphs && asked == HostMode::kEager) {
+    throw InputError(fmt::format(
+        "{}: `graphs: true` launches a whole step at once, so it has no eager host: leave out one "
+        "of them",
+        request.source.string()));
+  }
+  return asked.value_or(request.graphs ? HostMode::kNone : HostMode::kEager);
+}
+
 // GPUs get the layers, the precision and the priorities of a training in PyTorch.
 RunConfig::Compute compute_for(const RunRequest& request, const MachineFacts& machine, int ranks,
                                ConfigNotes& notes) {
@@ -178,7 +190,9 @@ RunConfig::Compute compute_for(const RunRequest& request, const MachineFacts& ma
           .priority = asked.priority.value_or(usual),
           .convolutions = asked.convolutions,
           .simulated_compressors = asked.simulated_compressors,
-          .compressor_costs = asked.compressor_costs};
+          .compressor_costs = asked.compressor_costs,
+          .host = host_for(request),
+          .pace = asked.pace};
 }
 
 std::vector<RunConfig::Nccl> supported_sweep(const RunRequest& request, const GpuFacts& gpus,
@@ -289,7 +303,9 @@ RunRequest request_to_repeat(const RunConfig& config) {
                      .priority = compute.priority,
                      .convolutions = compute.convolutions,
                      .simulated_compressors = compute.simulated_compressors,
-                     .compressor_costs = compute.compressor_costs};
+                     .compressor_costs = compute.compressor_costs,
+                     .host = compute.host,
+                     .pace = compute.pace};
   // A config does not say whether "off" was chosen, so a profiler still gets its ranges.
   if (config.nvtx != RangeLevel::kOff) request.nvtx = config.nvtx;
   return request;

@@ -7,6 +7,7 @@
 #include "bench/config/node.hpp"
 #include "bench/core/device_kind.hpp"
 #include "bench/core/dtype.hpp"
+#include "bench/core/host_pace.hpp"
 #include "bench/core/options.hpp"
 #include "bench/core/run_modes.hpp"
 #include "bench/core/units.hpp"
@@ -207,6 +208,11 @@ struct RunConfig : RunKeys {
     bool simulated_compressors = false;
     /// The costs of simulated compressors by their id, as JSON in the form of a profile, or "".
     std::string compressor_costs{};
+    /// It is set for real layers on GPUs, and only for those.
+    std::optional<HostMode> host{};
+    HostPace pace{};  ///< of an eager host. It is no key, but a repetition has that of its result.
+
+    [[nodiscard]] bool is_paced() const { return host == HostMode::kEager; }
     friend bool operator==(const Compute&, const Compute&) = default;
   } compute;
   DType grad_dtype = DType::kFloat32;  ///< The gradient type of all workloads.

@@ -73,6 +73,7 @@ json compute_json(const RunConfig::Compute& compute) {
                  {"accelerator", compute.accelerator},
                  {"precision", name_of(compute.precision)},
                  {"priority", name_of(compute.priority)}};
+  if (compute.host) object["host"] = name_of(*compute.host);
   if (compute.simulated_compressors) object["compressors"] = "simulated";
   if (compute.convolutions != RunConfig::Compute().convolutions)
     object["convolutions"] = name_of(compute.convolutions);

@@ -219,6 +219,7 @@ ComputeRequest detail::read_compute(const Node& node, const std::filesystem::pat
   if (auto convolutions = node.find("convolutions")) {
     compute.convolutions = mode_from<ConvolutionMode>(*convolutions, "way to run convolutions");
   }
+  if (auto host = node.find("host")) compute.host = mode_from<HostMode>(*host, "host");
   if (auto compressors = node.find("compressors")) {
     compute.simulated_compressors =
         one_of(*compressors, "way to run compressors", {"real", "simulated"}) == "simulated";

@@ -21,6 +21,8 @@ struct ComputeRequest {
   ConvolutionMode convolutions = ConvolutionMode::kCudnn;
   bool simulated_compressors = false;
   std::string compressor_costs{};
+  std::optional<HostMode> host{};
+  HostPace pace{};
 };
 
 /// The key `ranks`: world sizes, or none for the word `all`.
@@ -41,6 +43,7 @@ struct RunFlags {
   std::vector<int> swept_ranks{};  ///< --ranks with several numbers
   /// --arithmetic. It is the precision if the layers are real, and otherwise has no effect here.
   std::optional<Precision> arithmetic{};
+  std::optional<HostMode> host{};  ///< --host. It applies to `compute_on_gpus` too.
   LinkFlag link = LinkFlag::kNone;
 };
 

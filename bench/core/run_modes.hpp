@@ -38,6 +38,12 @@ enum class ConvolutionMode {
   kGemm
 };
 
+/// What launches the real layers of a GPU.
+enum class HostMode {
+  kNone,  ///< Each layer starts as soon as the GPU can, as in a CUDA graph.
+  kEager  ///< It starts no sooner than the host of eager PyTorch would have launched it.
+};
+
 enum class BufferMode {
   kSlice,  ///< Gradients are views of one flat buffer, so bucketing copies nothing.
   kCopy    ///< They are copied into a fusion buffer and back, and the copies are measured.
@@ -88,6 +94,7 @@ constexpr auto mode_words(ComputeMode) { return std::array{"timed", "gemm"}; }
 constexpr auto mode_words(Precision) { return std::array{"fp32", "tf32", "bf16", "fp16", "mixed"}; }
 constexpr auto mode_words(StreamPriority) { return std::array{"normal", "high", "equal", "own"}; }
 constexpr auto mode_words(ConvolutionMode) { return std::array{"cudnn", "gemm"}; }
+constexpr auto mode_words(HostMode) { return std::array{"none", "eager"}; }
 constexpr auto mode_words(BufferMode) { return std::array{"slice", "copy"}; }
 constexpr auto mode_words(SearchMode) { return std::array{"replay", "model"}; }
 constexpr auto mode_words(Placement) { return std::array{"spread", "packed"}; }

@@ -69,6 +69,8 @@ class Graph {
   /// Events that the graph records then count as recorded, but kOrder events have no effect outside
   /// of the graph.
   virtual void launch() = 0;
+  /// Enqueues a graph of one stream that records no events on any stream of its device instead.
+  virtual void launch_on(Stream& stream) = 0;
 };
 
 /// Creates streams, events and buffers, and must outlive them. All methods are thread-safe.

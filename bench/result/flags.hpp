@@ -21,7 +21,7 @@ enum class Flag {
   kVirtualClock,
   kSharedGpu,
   kThrottled,
-  /// Compute alone is far below GpuCompute::eager_ns.
+  /// Only results before method 15 have it: compute alone is far below GpuCompute::eager_ns.
   kFasterThanEager,
   /// The batch fits the GPU's memory in the replay, but not in a training.
   kTooLargeToTrain,

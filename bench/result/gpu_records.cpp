@@ -77,7 +77,8 @@ void from_json(const nlohmann::json& in, GpuClocks& clocks) {
 }
 
 std::string compute_text(const GpuCompute& compute) {
-  const std::string layers = "The layers ran in " + compute.precision;
+  const std::string layers = "The layers ran in " + compute.precision +
+                             (compute.pace ? " at the pace of eager PyTorch" : "");
   const int all = compute.cudnn_convolutions + compute.gemm_convolutions;
   if (all == 0) return layers + ".";
   if (compute.gemm_convolutions == 0) {

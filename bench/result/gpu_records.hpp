@@ -2,9 +2,12 @@
 // Defines what a case records about its GPUs: how they computed, and at which clocks.
 #pragma once
 
+#include "bench/core/host_pace.hpp"
+
 #include <nlohmann/json_fwd.hpp>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,8 +19,10 @@ struct GpuCompute {
   int cudnn_convolutions = 0;
   int gemm_convolutions = 0;
   std::string gemm_reason{};  ///< why the latter did not use cuDNN, as a clause
-  /// The modeled compute of a step on this GPU under eager PyTorch, or 0 if there is no such model.
+  /// Only results before method 15 have it: the modeled compute of a step under eager PyTorch.
   double eager_ns = 0;
+  std::optional<HostPace> pace{};  ///< of the eager host that held the layers
+  double unpaced_ns = 0;  ///< the step without communication and without that host; 0 if unknown
 };
 
 /// The lowest values of some readings of NVML. A value that is not known is 0.

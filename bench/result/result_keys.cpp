@@ -192,12 +192,20 @@ void fields(auto& io, Is<JobRecord> auto& job) {
   io("one_node", job.one_node, kOmit);
 }
 
+void fields(auto& io, Is<HostPace> auto& pace) {
+  io("forward_ns", pace.forward_ns);
+  io("backward_ns", pace.backward_ns);
+  io("collective_ns", pace.collective_ns);
+}
+
 void fields(auto& io, Is<GpuCompute> auto& compute) {
   io("precision", compute.precision);
   io("cudnn_convolutions", compute.cudnn_convolutions);
   io("gemm_convolutions", compute.gemm_convolutions);
   io("gemm_reason", compute.gemm_reason);
   io("eager_ns", compute.eager_ns, kOmit);
+  io("pace", compute.pace, kOmit);
+  io("unpaced_ns", compute.unpaced_ns, kOmit);
 }
 
 void fields(auto& io, Is<LinkRate> auto& link) {

@@ -25,8 +25,9 @@ void upgrade_config(json& config, int method) {
     "nvtx": "off", "placement": "spread"})");
   complete.update(config, true);
   config = std::move(complete);
-  if (method < kMethodOfPaddingInPlace && is_gpu(config.value("device", "")))
-    config["nccl"].emplace("uneven_shards", "grouped");
+  if (!is_gpu(config.value("device", ""))) return;
+  if (method < kMethodOfPaddingInPlace) config["nccl"].emplace("uneven_shards", "grouped");
+  if (config["compute"].value("mode", "") == "gemm") config["compute"].emplace("host", "none");
 }
 
 // A case on all ranks names their hosts.

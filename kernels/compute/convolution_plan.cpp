@@ -36,6 +36,14 @@ MemorySweep in_vectors(const MemorySweep& sweep) {
           .saved_floats = sweep.saved_floats / 8 * 8};
 }
 
+// A sweep wraps around, so a longer one needs no more memory. That of a GEMM passes over its
+// output.
+MemorySweep lengthened(MemorySweep sweep, std::int64_t moved_elements, const LayerWork& work) {
+  if (sweep.floats == 0) sweep.read_period = sweep.written_period = work.output_elements;
+  sweep.floats += moved_elements / 2;
+  return sweep;
+}
+
 }  // namespace
 
 Bytes convolution_workspace(const Convolution& shape) {
@@ -47,8 +55,13 @@ Bytes convolution_workspace(const Convolution& shape) {
 GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn, DType stored,
                        Bytes cache_bytes, std::int64_t min_rows) {
   GemmPlan plan = unplaced_plan(layers, min_rows);
-  for (auto* const passes : {&plan.forward, &plan.backward}) {
-    for (GemmPass& pass : *passes) pass.sweep = in_vectors(pass.sweep);
+  for (std::size_t i = 0; i < layers.size(); ++i) {
+    const LayerWork& work = layers[i];
+    const PassTraffic& added =
+        stored == DType::kFloat32 ? work.added_in_32_bits : work.added_in_16_bits;
+    for (const auto& [pass, bytes] :
+         {std::pair(&plan.forward[i], added.forward), {&plan.backward[i], added.backward}})
+      pass->sweep = in_vectors(lengthened(pass->sweep, bytes / size_of(stored), work));
   }
   place_operands(plan, layers, {.cache_bytes = cache_bytes, .stored = stored, .cudnn = cudnn});
   for (const LayerWork& work : layers) {

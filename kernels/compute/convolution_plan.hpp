@@ -17,8 +17,9 @@ namespace mergewise {
 inline constexpr Bytes kAssumedGpuCache = Bytes{50} << 20;
 inline constexpr Bytes kCublasWorkspace = Bytes{32} << 20;  ///< NVIDIA's advice for Hopper
 
-/// Plans the layers as GEMMs for a GPU. With `cudnn`, its buffers also suffice for cuDNN. Their
-/// sizes count floats, each of which holds two elements if `stored` has 16 bits.
+/// Plans the layers as GEMMs for a GPU, with the traffic that PyTorch adds there. With `cudnn`, its
+/// buffers also suffice for cuDNN. Their sizes count floats, each of which holds two elements if
+/// `stored` has 16 bits.
 [[nodiscard]] GemmPlan make_gpu_plan(const std::vector<LayerWork>& layers, bool cudnn,
                                      DType stored = DType::kFloat32,
                                      Bytes cache_bytes = kAssumedGpuCache,

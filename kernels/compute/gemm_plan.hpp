@@ -95,7 +95,8 @@ struct MemorySweep {
   std::int64_t written_begin = 0;
 };
 
-/// The forward or backward work of one layer: GEMMs, a lookup or a sweep.
+/// The forward or backward work of one layer: GEMMs, a lookup or a sweep. On a GPU, a sweep may
+/// follow GEMMs.
 struct GemmPass {
   std::string layer;  ///< its name
   std::vector<GemmCall> gemms;

@@ -155,6 +155,8 @@ def _case(node):
         launches=_optional(node.get("launches"), gpu.launches),
         gemm_convolutions=_optional(node.get("compute"), lambda compute: compute["gemm_convolutions"].whole()),
         cudnn_convolutions=_optional(node.get("compute"), lambda part: part.get("cudnn_convolutions").whole()) or 0,
+        pace=_optional(node.get("compute"), lambda compute: _optional(compute.get("pace"), _pace)),
+        unpaced_ns=_optional(node.get("compute"), lambda compute: compute.get("unpaced_ns").number()),
         precision=_optional(node.get("compute"), lambda compute: compute.get("precision").text()) or "",
         communicator=stored_labels.communicator_from(node.get("communicator").text()),
         compressor_id=compression.id if compression else stored_labels.compressor_id_from(compressor),
@@ -249,6 +251,10 @@ def _plan(node):
         sends=tuple(n.value for n in sends),
         chunking=_optional(node.get("chunking"), lambda part: {key: n.whole() for key, n in part.members()}),
     )
+
+
+def _pace(node):
+    return tuple(node[key].number() for key in ("forward_ns", "backward_ns", "collective_ns"))
 
 
 def _probe(node):

@@ -45,7 +45,7 @@ FROM_ZERO_ADVICE = f"it was {TOO_SHORT} before"
 _MIN_ASSUMED_NOISE = 0.01
 _FAR_FROM_ZERO_NS = 1e3  # No benchmark with a clock of its own reports this time as 0.
 # These keys of a machine follow from how a run was started.
-_SETTINGS = ("precision", "priority", "cudnn_convolutions", "compressors", RUNNING_RANKS, NETWORK_COSTS)
+_SETTINGS = ("precision", "eager_host", "priority", "cudnn_convolutions", "compressors", RUNNING_RANKS, NETWORK_COSTS)
 _Case = tuple[Row, tuple[list[Measurement], list[Measurement]]]
 
 

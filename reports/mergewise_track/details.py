@@ -66,6 +66,7 @@ class Details(Struct, frozen=True, omit_defaults=True):
     timeline: int = 1  # The latest method that changed how `hidden` and `collectives` are estimated.
     hidden: Share | None = None  # This share of the communication overlapped with compute.
     machine_bound: bool = False  # The machine could not keep up with its named network, so the step is too long.
+    unpaced_ns: Amount = 0  # The compute of a step whose layers waited for an eager host, without that host.
 
     @property
     def passes_ns(self) -> float:
@@ -152,6 +153,7 @@ def pooled(runs: Sequence[Details]) -> Details:
         buckets=buckets_by_plan(runs),
         waits=" and ".join(sorted({run.waits for run in runs} - {""})),
         link_ns=_known_median(run.link_ns for run in runs),
+        unpaced_ns=_known_median(run.unpaced_ns for run in runs),
         sample_ns=_known_median(run.sample_ns for run in runs),
         unscaled_ns=_known_median(run.unscaled_ns for run in runs),
         against_optimal=_known_median(run.against_optimal for run in runs),

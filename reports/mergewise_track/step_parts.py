@@ -92,6 +92,12 @@ def _undisturbed_ns(run: Details) -> float:
 
 
 def _compute(old: Sequence[Details], newest: Details, refitted: bool) -> Iterator[Part]:
+    # The step and its compute wait for the host, so they stay the same on a slower GPU.
+    if newest.unpaced_ns and newest.ratio_batch:
+        test = _beside_step("compute per sample without the host")
+        yield Part(test, lambda run, _: _divided(run.unpaced_ns, run.ratio_batch), Confounder.SMALLER_BATCH)
+    elif newest.unpaced_ns:
+        yield Part(Test("compute without the host"), lambda run, _: run.unpaced_ns)
     if newest.scaled:
         yield Part(Test("compute before scaling"), lambda run, _: run.unscaled_ns, Confounder.SMALLER_BATCH)
         # The entries of earlier builds lack the factor, but it cancels out of this quotient.

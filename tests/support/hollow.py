@@ -46,7 +46,7 @@ def gpu_variables(build, directory, gpus, capability):
 def clock_variables(build, directory, gpus, model):
     """Call this again for each run, because the ranks need a new file."""
     (directory / "clock").unlink(missing_ok=True)
-    return gpu_variables(build, directory, gpus, {"h100": 90, "t4": 75}[model]) | {
+    return gpu_variables(build, directory, gpus, {"h100": 90, "h200": 90, "t4": 75}[model]) | {
         "HOLLOW_CLOCK": model,
         "HOLLOW_CLOCK_FILE": str(directory / "clock"),
     }
@@ -56,7 +56,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", type=Path, default=Path(__file__).parents[2] / "build/release")
     parser.add_argument("gpus", type=int)
-    parser.add_argument("model", choices=["h100", "t4"])
+    parser.add_argument("model", choices=["h100", "h200", "t4"])
     parser.add_argument("command", nargs=argparse.REMAINDER)
     options = parser.parse_args()
     if not options.command:

@@ -241,11 +241,16 @@ Value Builder::activation(std::string_view name, const Value& x, std::int64_t ea
 
 Value Builder::pool(std::string_view name, const Value& x, const Window& window) {
   Layer& layer = add_layer(name, LayerKind::kPool);
-  return put_out(layer, x.elements(), {slide(layer.name, x.shape, window)});
+  const Value y{slide(layer.name, x.shape, window)};
+  layer.pooled = y.elements() * window.kernel[0] * window.kernel[1];
+  return put_out(layer, x.elements(), y);
 }
 
 Value Builder::adaptive_pool(std::string_view name, const Value& x, std::int64_t size) {
-  return put_out(add_layer(name, LayerKind::kPool), x.elements(), {{x.shape[0], size, size}});
+  Layer& layer = add_layer(name, LayerKind::kPool);
+  const Value y{{x.shape[0], size, size}};
+  layer.pooled = std::max(x.elements(), y.elements());
+  return put_out(layer, x.elements(), y);
 }
 
 Value Builder::add(std::string_view name, const std::vector<Value>& terms) {

@@ -183,6 +183,11 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* l
                   "Use this GPU's modeled layer times instead of the model's real GEMMs, see "
                   "`mergewise list gpus`",
                   lists == nullptr ? nullptr : &lists->batches);
+  static const std::map<std::string, HostMode> kHosts{{"eager", HostMode::kEager},
+                                                      {"none", HostMode::kNone}};
+  add_named_option(command, "--host", arguments.host, kHosts,
+                   "What launches real layers on a GPU: eager (default) holds them to the pace of "
+                   "eager PyTorch, and none suits CUDA graphs and torch.compile");
   file->excludes("--model")->excludes("--batch")->excludes("--gpu");
 }
 
@@ -264,6 +269,7 @@ RunRequest measuring_request(const ModelOptions& arguments, std::vector<Workload
   request.mode_on_cpus = ComputeMode::kGemm;
   request.accumulation = std::max(arguments.accumulation, 1);
   request.grad_dtype = arguments.grad_dtype;
+  request.flags.host = arguments.host;
   request.link = parse_link(link);
   if (request.link) request.flags.link = LinkFlag::kEmulated;
   if (!arguments.accelerator.empty()) {

@@ -27,6 +27,7 @@ inline constexpr const char* kModelHelp =
 struct ModelOptions : ModelFlags {
   std::string model;
   std::string file;
+  std::optional<HostMode> host;
 };
 
 /// A command that measures several models has these in place of `model` and `batch`.

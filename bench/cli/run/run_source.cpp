@@ -61,7 +61,7 @@ RunSource from_result(const RunArguments& arguments, const std::filesystem::path
                     file.string()));
   }
   if (!arguments.options.empty() || !arguments.caps.empty() || !arguments.rank.swept.empty() ||
-      !arguments.model.arithmetic.empty() ||
+      !arguments.model.arithmetic.empty() || arguments.model.host ||
       !workloads_of(arguments.model, arguments.lists).empty()) {
     throw InputError(
         fmt::format("{} is repeated as it was measured: leave out the flags for a model, --option, "
@@ -124,6 +124,7 @@ RunSource from_file(const RunArguments& arguments) {
                    .notes = found.notes};
   RunRequest& request = source.request;
   if (!arguments.device.empty()) request.flags.device = device_kind(arguments.device);
+  request.flags.host = arguments.model.host;
   use_rank_flags(arguments.rank, request.flags);
   if (found.is_shipped) {
     source.owner = JobOwner::kMergewise;

@@ -62,6 +62,9 @@ class CudaGraph final : public Graph {
     check_call(cudaGraphLaunch(executable_.get(), stream_), "cudaGraphLaunch", where_);
     fork_join_.fork();
   }
+  void launch_on(Stream& stream) override {
+    check_call(cudaGraphLaunch(executable_.get(), as_cuda(stream)), "cudaGraphLaunch", where_);
+  }
 
  private:
   ExecutableHandle executable_;

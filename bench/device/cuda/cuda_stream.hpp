@@ -30,6 +30,7 @@ class CudaStream final : public Stream {
   [[nodiscard]] const std::shared_ptr<StreamFailure>& failure() const { return failure_; }
   /// Until it is set to 0 again, the work goes into a graph.
   void set_capture(CaptureNumber capture) { capture_ = capture; }
+  [[nodiscard]] bool is_captured() const { return capture_ != 0; }
 
  private:
   template <typename Enqueue>

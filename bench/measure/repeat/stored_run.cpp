@@ -114,6 +114,8 @@ std::vector<std::size_t> config_entries(const std::vector<LoadedWorkload>& workl
 
 void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& run) {
   if (is_swept(record)) return;  // The config's sweep adds it again.
+  if (record.set.compute && record.set.compute->pace)
+    run.config.compute.pace = *record.set.compute->pace;
   const auto stored = result.profiles.find(record.set.profile);
   if (stored == result.profiles.end()) throw InputError(kCasesDoNotFit);
   const Profile& profile = stored->second;

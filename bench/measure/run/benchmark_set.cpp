@@ -82,7 +82,7 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.stop_requested = stop_requested;
   settings.graphs = config.graphs;
   settings.real_compute = run.real_compute;
-
+  settings.is_paced = config.compute.is_paced();
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
   settings.has_link = config.holds_collectives();

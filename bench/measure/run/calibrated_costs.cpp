@@ -189,9 +189,12 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   }
   SetCosts costs = known(set);
   Profile& profile = costs.profile;
-  if (settings_.real_compute && settings_.on_gpus())
+  if (replayer != nullptr) replayer->set_forward_time(profile.forward_ns);
+  if (settings_.real_compute && settings_.on_gpus()) {
     costs.compute =
         gather_compute(testbed_.control, replay.compute.get(), name_of(config.compute.precision));
+    if (config.compute.is_paced()) costs.compute->pace = config.compute.pace;
+  }
   if (settings_.copies_buckets && job.stored.empty() && !job.has_copy_costs() &&
       job.total_bytes() > 0)
     profile.pack = profile.unpack = measure_copies(job.total_bytes());

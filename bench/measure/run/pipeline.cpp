@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/pipeline.hpp"
 
-#include "bench/loaders/eager_time.hpp"
 #include "bench/measure/calibration/compression_error.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/benchmark_set.hpp"
@@ -21,12 +20,9 @@ namespace {
 void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& writer,
               const TrainingFits& training_fits) {
   const LoadedWorkload& job = *set.asked.job;
-  if (auto& compute = set.costs.compute) {
+  if (const auto& compute = set.costs.compute) {
     const Result so_far = writer.snapshot();
     check_same_convolutions(so_far, job.workload.name, job.workload.batch, *compute);
-    compute->eager_ns =
-        testbed.settings.config.accumulation *
-        eager_time(job.source, fact_text(*so_far.environment, "/gpu/name"), compute->precision);
     set.costs.too_large_to_train =
         training_fits &&
         !training_fits(job, compute->precision, testbed.settings.config.accumulation,

@@ -29,8 +29,6 @@ constexpr std::size_t kFewSamples = 10;
 // If collectives that end later than the emulated link allows cost more than this share of the
 // step, the machine's speed was measured instead of the link's.
 constexpr double kMachineBound = 0.05;
-// The modeled layer times are often off by a quarter, so a smaller factor says nothing.
-constexpr double kEagerFactor = 1.5;
 
 void set_status(CaseRecord& record, const BenchmarkCaseResult& measured,
                 const BenchmarkResult& benchmark) {
@@ -97,10 +95,6 @@ void set_flags(CaseRecord& record, bool cut_short) {
   }
   if (drifts(split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)))
     record.outcome.flags.add(Flag::kDrift);
-  if (record.set.compute && record.compute_alone_ns && !why_untimed(record.outcome.flags) &&
-      *record.compute_alone_ns * kEagerFactor < record.set.compute->eager_ns) {
-    record.outcome.flags.add(Flag::kFasterThanEager);
-  }
   if (!record.timed.summary) return;
   if (record.timed.summary->count < kFewSamples) record.outcome.flags.add(Flag::kFewSamples);
   if (record.timed.link &&
@@ -284,6 +278,8 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
     record.compute_alone_ns = median(benchmark.compute_alone_ns);
   }
 
+  if (record.set.compute && !benchmark.unpaced_compute_ns.empty())
+    record.set.compute->unpaced_ns = median(benchmark.unpaced_compute_ns);
   record.timed.compute_alone_rounds_ns = benchmark.compute_alone_rounds_ns;
 
   record.recorded.breakdown = measured.breakdown;

@@ -199,6 +199,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
       Compression{replay.stream_compressor.get(), job.vectors(), replay.block_compressor.get(),
                   group().topology(set.compressor), std::move(kernels)},
       job.workload.grad_dtype);
+  replay.replayer->set_host(make_host(backend, job.workload, settings.config.compute));
   if (set.streams.needs_high_priority_stream())
     replay.replayer->set_high_priority_stream(backend.make_high_priority_stream());
   const RangeLevel level =

@@ -183,6 +183,8 @@ bool CalibrationSession::measure_overlap() {
   const auto compute = make_compute(backend_, workload, !real);
   Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
                     make_iteration(workload, !real, 1), {}, workload.grad_dtype);
+  replayer.set_host(make_host(backend_, workload, request_.compute));
+  replayer.set_forward_time(workload.forward_ns);
   Lockstep ranks(control_, &replayer, {.finish_by = now() + static_cast<Stamp>(left())},
                  stop_requested);
   const TimeModel model(make_profile(workload, control_.size(), group_.costs));
@@ -221,6 +223,7 @@ bool CalibrationSession::find_layer_times() {
     if (stopped()) return false;
     if (is_gpu(request_.device))
       workload.times_from += fmt::format(" in {}", name_of(request_.compute.precision));
+    if (request_.compute.is_paced()) workload.times_from += ", at the pace of eager PyTorch";
   }
   record_.layers = LayerRecord{name_of(workload.times), workload.times_from, workload.forward_ns,
                                workload.backward_ns(), passes};
@@ -248,6 +251,7 @@ int CalibrationSession::measure_layer_times(Workload& workload) {
   if (ran.gemm_convolutions > 0) record_.notes.push_back(compute_text(ran));
   Replayer replayer(backend_.device(), *group_.communicator(), *compute, bytes, Buffers::kSlice, {},
                     make_iteration(workload, false, 1), {}, workload.grad_dtype);
+  replayer.set_host(make_host(backend_, workload, request_.compute));
   use_measured_times(workload, measure_layers(control_, &replayer, 1));
   workload.measured_on_cpu = !is_gpu(request_.device);
   const Nanoseconds pass = workload.forward_ns + workload.backward_ns();

@@ -130,7 +130,12 @@ std::string compute_and_link(const Result& result) {
       has_real_compute(result) ? "real GEMMs" : simulated_layers_phrase(*result.config);
   const auto on_gpus = std::ranges::find_if(
       result.cases, [](const CaseRecord& record) { return record.set.compute.has_value(); });
-  if (on_gpus != result.cases.end()) compute += " in " + on_gpus->set.compute.value().precision;
+  if (on_gpus != result.cases.end()) {
+    const GpuCompute& layers = on_gpus->set.compute.value();
+    compute += fmt::format(" in {}, {}", layers.precision,
+                           layers.pace ? "at the pace of eager PyTorch (host: eager)"
+                                       : "as fast as the GPU can (host: none)");
+  }
   return fmt::format("Compute: {}.{} Link: {}.{}{}", compute,
                      simulated ? " Compressors: simulated." : "",
                      with_latency(link_phrase(result.cases), result.cases),

@@ -36,7 +36,10 @@ bool is_tf32_forbidden() {
 }  // namespace
 
 GpuOptions gpu_options(const RunConfig& config) {
-  return {config.compute, config.nccl.value_or(RunConfig::Nccl{}), config.activity};
+  return {.compute = config.compute,
+          .nccl = config.nccl.value_or(RunConfig::Nccl{}),
+          .activity = config.activity,
+          .is_profiled = config.is_profiled || config.nvtx != RangeLevel::kOff};
 }
 
 std::unique_ptr<Backend> make_backend(DeviceKind device, const RankIdentity& identity,

@@ -112,7 +112,8 @@ class Backend {
 struct GpuOptions {
   RunConfig::Compute compute{};
   RunConfig::Nccl nccl{};
-  bool activity = false;  ///< Backend::watch() will be called
+  bool activity = false;     ///< Backend::watch() will be called
+  bool is_profiled = false;  ///< A profiler is expected to record the kernels.
 };
 [[nodiscard]] GpuOptions gpu_options(const RunConfig& config);
 

@@ -99,6 +99,8 @@ class GpuBackend final : public Backend {
   GpuBackend(const RankIdentity& identity, const GpuOptions& options)
       : device_(make_cuda_device(device_options(identity, options.compute.priority))),
         precision_(precision_of(options.compute.precision)),
+        convolution_launch_(options.activity || options.is_profiled ? ConvolutionLaunch::kDirect
+                                                                    : ConvolutionLaunch::kGraph),
         cudnn_(options.compute.convolutions == ConvolutionMode::kCudnn
                    ? std::make_unique<Cudnn>(*device_, cudnn_library)
                    : nullptr),
@@ -188,7 +190,7 @@ class GpuBackend final : public Backend {
       const std::vector<LayerWork>& layers,
       std::vector<std::vector<std::size_t>> backward_layers) override {
     return make_cuda_gemm_compute(*device_, layers, std::move(backward_layers), precision_,
-                                  cudnn_.get());
+                                  cudnn_.get(), convolution_launch_);
   }
   // Each rank has its own GPU and checks only that one, so the number of ranks does not matter.
   void check_memory(const std::vector<LayerWork>& layers, Bytes gradients,
@@ -227,6 +229,7 @@ class GpuBackend final : public Backend {
 
   std::unique_ptr<CudaDevice> device_;
   const GemmPrecision precision_;
+  const ConvolutionLaunch convolution_launch_;
   const std::unique_ptr<Cudnn> cudnn_;  // null if convolutions run as GEMMs
   const Nvml nvml_;
   NcclOptions nccl_;

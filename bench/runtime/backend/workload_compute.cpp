@@ -56,6 +56,21 @@ Iteration make_iteration(const Workload& workload, bool timed, int accumulation)
   return {accumulation, timed ? tensor_steps(workload) : layer_steps(workload)};
 }
 
+std::unique_ptr<EagerHost> make_host(Backend& backend, const Workload& workload,
+                                     const RunConfig::Compute& compute) {
+  if (!compute.is_paced() || workload.layers.empty()) return nullptr;
+  EagerHost::Costs costs{.forward_ns = std::vector<Nanoseconds>(workload.layers.size()),
+                         .backward_ns = std::vector<Nanoseconds>(workload.tensors.size()),
+                         .collective_ns = compute.pace.collective_ns};
+  const std::vector<std::size_t> steps = layer_steps(workload);
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    if (workload.tensors[i].unused) continue;
+    costs.forward_ns[steps[i]] += compute.pace.forward_ns;
+    costs.backward_ns[i] = compute.pace.backward_ns;
+  }
+  return std::make_unique<EagerHost>(backend.make_simulated_compute({}, {}), std::move(costs));
+}
+
 void use_measured_times(Workload& workload, const Replayer::LayerTimes& times) {
   workload.times = TimesKind::kMeasured;
   workload.times_from = "real work on these ranks";

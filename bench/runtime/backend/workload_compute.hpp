@@ -21,6 +21,9 @@ namespace mergewise {
 /// Describes an iteration of make_compute() for the replayer. A tensor is first used by its own
 /// layer, as in the performance model.
 [[nodiscard]] Iteration make_iteration(const Workload& workload, bool timed, int accumulation);
+/// Returns the host that paces the workload's real layers, or null if `compute` asks for none.
+[[nodiscard]] std::unique_ptr<EagerHost> make_host(Backend& backend, const Workload& workload,
+                                                   const RunConfig::Compute& compute);
 /// Replaces the workload's modeled layer times with measured ones.
 void use_measured_times(Workload& workload, const Replayer::LayerTimes& times);
 

@@ -133,11 +133,24 @@ Range Replayer::open_range(Stream& stream, const Pass& pass, RangeKind kind, std
   return ranges_.open(stream, {kind, pass.plan.strategy, bucket, bytes});
 }
 
+void Replayer::launch_forward(EagerHost* host, std::size_t begin, std::size_t end) {
+  if (host == nullptr) return compute_.forward(*compute_stream_, begin, end);
+  for (std::size_t step = begin; step < end; ++step) {
+    host->launch_forward(*compute_stream_, step);
+    compute_.forward(*compute_stream_, step);
+  }
+}
+
+void Replayer::launch_backward(EagerHost* host, std::size_t tensor) {
+  if (host != nullptr) host->launch_backward(*compute_stream_, tensor);
+  compute_.backward(*compute_stream_, tensor);
+}
+
 void Replayer::enqueue_backward(const Pass& pass, std::size_t tensor) {
   const Bytes bytes = bytes_of(offsets_[tensor + 1] - offsets_[tensor]);
   const Range range =
       ranges_.open(*compute_stream_, {RangeKind::kLayer, pass.plan.strategy, tensor, bytes});
-  compute_.backward(*compute_stream_, tensor);
+  launch_backward(host_of(pass.plan), tensor);
   drain(pass);
 }
 
@@ -158,9 +171,10 @@ void Replayer::close(const Pass& pass, Activity activity, std::size_t index) {
 void Replayer::enqueue_forward(const Pass& pass, std::size_t begin, std::size_t end) {
   // Simulated compute launches once for a whole range, so the pieces are not single layers.
   constexpr std::size_t kStepsPerDrain = 16;
-  if (pass.drained_ns == nullptr) return compute_.forward(*compute_stream_, begin, end);
+  EagerHost* const host = host_of(pass.plan);
+  if (pass.drained_ns == nullptr) return launch_forward(host, begin, end);
   for (std::size_t step = begin; step < end; step += kStepsPerDrain) {
-    compute_.forward(*compute_stream_, step, std::min(step + kStepsPerDrain, end));
+    launch_forward(host, step, std::min(step + kStepsPerDrain, end));
     drain(pass);
   }
 }
@@ -271,6 +285,7 @@ void Replayer::enqueue_norm(const Pass& pass) {
 void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
   PreparedPlan::PreparedBucket& bucket = pass.plan.buckets[index];
   Stream& communication = *communication_stream_;
+  if (EagerHost* const host = host_of(pass.plan)) host->launch_collective();
   if (on_bucket_) on_bucket_(communication, static_cast<std::int64_t>(index));
   // Without this wait, the verification of a plan fails.
   communication.wait(*bucket.ready);
@@ -434,7 +449,11 @@ void Replayer::enqueue_iteration(const Pass& pass) {
   const bool reaches_forward = pass.plan.reaches_forward();
   compute_.resume(*compute_stream_);
   open(pass, Lane::kCompute);
-  if (pass.plan.passes == ReplayedPasses::kAll) enqueue_earlier_passes(pass);
+  if (pass.plan.passes == ReplayedPasses::kAll) {
+    enqueue_earlier_passes(pass);
+  } else if (EagerHost* const host = host_of(pass.plan)) {
+    host->skip_forward(*compute_stream_);
+  }
   enqueue_communicating_backward(pass);
   if (reaches_forward) {
     enqueue_waiting_forward(pass);

@@ -11,6 +11,7 @@
 #include "bench/runtime/nvtx/ranges.hpp"
 #include "bench/runtime/replay/bucket_compressor.hpp"
 #include "bench/runtime/replay/device_floats.hpp"
+#include "bench/runtime/replay/eager_host.hpp"
 #include "bench/runtime/replay/gathered_weights.hpp"
 #include "bench/runtime/replay/span_recorder.hpp"
 #include "kernels/compute/compute.hpp"
@@ -106,6 +107,7 @@ struct PreparedPlan {
   /// The passes before the last backward pass take the same time with any buckets that all arrive
   /// within the step, so a comparison of such plans may leave them out.
   ReplayedPasses passes = ReplayedPasses::kAll;
+  bool follows_host = true;  ///< whether the replayer's EagerHost, if it has one, holds the layers
   std::vector<SpanRecorder> recorders{};  ///< one for each iteration of its longest recorded block
 
   /// Returns the elements that this bucket's collective carries, without padding.
@@ -136,6 +138,13 @@ class Replayer {
   /// Takes the stream for plans that ask for a high priority. Call it before it runs any of them.
   void set_high_priority_stream(std::unique_ptr<Stream> stream) {
     high_priority_stream_ = std::move(stream);
+  }
+  /// Takes the host that paces the layers, or null. Call it before anything runs. Its steps must
+  /// not be captured.
+  void set_host(std::unique_ptr<EagerHost> host) { host_ = std::move(host); }
+  /// Says how long a forward pass takes, which plans that leave it out need with a host.
+  void set_forward_time(Nanoseconds time_ns) {
+    if (host_) host_->set_forward_time(time_ns);
   }
   /// Sets the NVTX ranges for later iterations.
   void set_ranges(Ranges ranges) { ranges_ = std::move(ranges); }
@@ -241,7 +250,12 @@ class Replayer {
            OrderCheck* order = nullptr);
   [[nodiscard]] std::unique_ptr<Graph> capture(PreparedPlan& plan, OrderCheck* order);
   void begin_block(PreparedPlan& plan, int iterations, Kernels kernels = Kernels::kAsConfigured);
-  void enqueue_untimed_forward();
+  void enqueue_untimed_forward(const PreparedPlan& plan);
+  [[nodiscard]] EagerHost* host_of(const PreparedPlan& plan) const {
+    return plan.follows_host ? host_.get() : nullptr;
+  }
+  void launch_forward(EagerHost* host, std::size_t begin, std::size_t end);
+  void launch_backward(EagerHost* host, std::size_t tensor);
   [[nodiscard]] const SimulatedKernels* simulated_kernels(const Pass& pass) const;
   void enqueue_packing(const Pass& pass, std::size_t index);
   void launch(PreparedPlan& plan);
@@ -306,6 +320,7 @@ class Replayer {
   BucketHook on_bucket_;
   Iteration iteration_;
   Compression compression_;
+  std::unique_ptr<EagerHost> host_;
   Ranges ranges_;
   std::function<void()> while_running_;
   bool has_test_values_ = false;      // The gradients are not yet those for timed steps.

@@ -60,21 +60,21 @@ void Replayer::begin_block(PreparedPlan& plan, int iterations, Kernels kernels) 
   communicator_.reserve(1 + static_cast<std::size_t>(iterations) * plan.buckets.size() *
                                 sending_micro_batches(plan) * (stages() + (compressor_ ? 1 : 0)));
   device_.anchor_clock();
-  if (plan.reaches_forward()) enqueue_untimed_forward();
+  if (plan.reaches_forward()) enqueue_untimed_forward(plan);
   compute_stream_->record(*start_);
 }
 
 // A fast rank leaves this pass early, and its first step would include the wait for the others. A
 // collective realigns the ranks. A barrier of the hosts would also drain the GPU's launch queue,
 // which consecutive steps never do.
-void Replayer::enqueue_untimed_forward() {
+void Replayer::enqueue_untimed_forward(const PreparedPlan& plan) {
   if (communicator_.size() > 1 && !barrier_buffer_) {
     const float zero = 0;
     barrier_buffer_ = device_.allocate(sizeof zero);
     device_.upload(reinterpret_cast<const std::byte*>(&zero), barrier_buffer_->data(), sizeof zero);
   }
   compute_.resume(*compute_stream_);
-  compute_.forward(*compute_stream_, 0, compute_.forward_steps());
+  launch_forward(host_of(plan), 0, compute_.forward_steps());
   if (barrier_buffer_)
     communicator_.all_reduce(barrier_buffer_->data(), 1, DType::kFloat32, *compute_stream_);
 }
@@ -218,11 +218,11 @@ std::vector<Replayer::LayerTimes> Replayer::run_layers(int iterations) {
     compute_stream_->record(*marks[0]);
     compute_.resume(*compute_stream_);
     for (std::size_t step = 0; step < steps; ++step) {
-      compute_.forward(*compute_stream_, step);
+      launch_forward(host_.get(), step, step + 1);
       compute_stream_->record(*marks[1 + step]);
     }
     for (std::size_t tensor = 0; tensor < tensors; ++tensor) {
-      compute_.backward(*compute_stream_, tensor);
+      launch_backward(host_.get(), tensor);
       compute_stream_->record(*marks[1 + steps + tensor]);
     }
     compute_stream_->synchronize();

@@ -53,6 +53,7 @@ struct BenchmarkSettings {
   /// The speed of real compute varies. Compute alone then runs in the rounds too, and no case stops
   /// at its target before the others do, so that all medians cover the same time.
   bool real_compute = false;
+  bool is_paced = false;  ///< An EagerHost holds the layers, so compute also runs without it.
   int rounds_per_compute_alone = 2;
   /// Times the enqueueing of each plan, because a GPU may run faster than its host launches.
   bool watches_host = false;

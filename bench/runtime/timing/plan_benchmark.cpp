@@ -42,7 +42,10 @@ class PlanBenchmark {
     for (const std::size_t i : verification_order()) {
       if (!ranks_.interrupted()) verify(i);
     }
-    if (!ranks_.interrupted() && ranks_.remaining() > 2 * baseline_time()) measure_compute_alone();
+    if (!ranks_.interrupted() && ranks_.remaining() > 2 * baseline_time()) {
+      measure_compute_alone();
+      if (settings_.is_paced) measure_unpaced_compute();
+    }
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) warm_up(i);
     measure();
     for (std::size_t i = 0; i < cases_.size() && !ranks_.interrupted(); ++i) explain(i);
@@ -185,6 +188,14 @@ class PlanBenchmark {
     }
     if (settings_.graphs && common_ != nullptr) common_->capture(alone_);
     result_.compute_alone_ns = run_compute_alone(ranks_.block_of(first));
+  }
+
+  // A host that sets the pace hides a slower GPU, which tracking must still find.
+  void measure_unpaced_compute() {
+    constexpr int kSteps = 3;
+    alone_.follows_host = false;
+    result_.unpaced_compute_ns = ranks_.run_block(alone_, kSteps);
+    alone_.follows_host = true;
   }
 
   void repeat_compute_alone() {

@@ -21,6 +21,7 @@ struct BenchmarkResult {
   std::vector<double> compute_balances{};     ///< Lockstep::balance() of each of its blocks
   /// The median of compute alone in each round, if it ran in all of them.
   std::vector<Nanoseconds> compute_alone_rounds_ns{};
+  std::vector<Nanoseconds> unpaced_compute_ns{};  ///< the same without an eager host, if it has one
   std::vector<std::size_t> order;  ///< the case of each measured block, in running order
   bool interrupted = false;        ///< by a signal
   bool out_of_budget = false;

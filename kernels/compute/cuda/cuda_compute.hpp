@@ -16,6 +16,13 @@ namespace mergewise {
 
 class Cudnn;
 
+/// How the passes that run through cuDNN are launched.
+enum class ConvolutionLaunch {
+  /// A call of cuDNN costs the host about 100 us, but a profiler sees each kernel on its stream.
+  kDirect,
+  kGraph  ///< Each pass is captured once, which costs the host a tenth of that.
+};
+
 /// Returns why the GPU cannot multiply in this precision, or an empty string. cuBLAS would fall
 /// back to fp32 for TF32 there, without saying so.
 [[nodiscard]] std::string unsupported_by_gpu(const Gpu& gpu, GemmPrecision precision);
@@ -34,7 +41,7 @@ class Cudnn;
 [[nodiscard]] std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
     std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision,
-    Cudnn* cudnn = nullptr);
+    Cudnn* cudnn = nullptr, ConvolutionLaunch launch = ConvolutionLaunch::kDirect);
 
 /// Throws BackendError with the required size if the GPU's free memory cannot hold the buffers of
 /// these layers, of which there may be none, plus `gradients` bytes.

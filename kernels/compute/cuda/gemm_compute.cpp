@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/core/error.hpp"
 #include "bench/device/cuda/cuda_call.hpp"
+#include "bench/device/cuda/cuda_stream.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 #include "kernels/compute/cuda/cudnn.hpp"
 #include "kernels/compute/cuda/gemm_pass.hpp"
@@ -46,6 +47,19 @@ class CudaGemmCompute final : public PlannedCompute {
     if (counts_.cudnn == 0) workspace_.reset();
   }
 
+  // cuDNN may refuse to be captured, and is then called directly.
+  void capture_convolutions() {
+    if (convolutions_.empty()) return;
+    capture_stream_ = device_.create_stream(StreamRole::kCompute);
+    try {
+      for (auto& [pass, own] : convolutions_)
+        own.graph =
+            device_.capture({capture_stream_.get()}, [&] { call_cudnn(*capture_stream_, own); });
+    } catch (const BackendError&) {
+      static_cast<void>(cudaGetLastError());  // The next launch would be blamed for it.
+    }
+  }
+
   [[nodiscard]] ConvolutionCounts convolutions() const override { return counts_; }
   void resume(Stream& /*stream*/) override { device_.make_current(); }
 
@@ -55,6 +69,11 @@ class CudaGemmCompute final : public PlannedCompute {
     ConvolutionBuffers buffers;
   };
   using Operations = std::vector<PlacedOperation>;
+  struct ConvolutionPass {
+    Operations operations;
+    GemmPass rest;  // without its GEMMs
+    std::unique_ptr<Graph> graph{};
+  };
   static constexpr Bytes kFloat = sizeof(float);
 
   // Returns the convolution that replaces a GEMM, on that GEMM's operands. A transposed one has X
@@ -88,25 +107,42 @@ class CudaGemmCompute final : public PlannedCompute {
       Operations backward;
       for (const GemmCall& call : plan().backward[index].gemms)
         backward.insert(backward.begin(), operation_for(call, work));
-      operations_[&plan().forward[index]] = std::move(forward);
-      operations_[&plan().backward[index]] = std::move(backward);
+      replace_gemms(plan().forward[index], std::move(forward));
+      replace_gemms(plan().backward[index], std::move(backward));
     } catch (const Error& error) {
       return error.what();
     }
     return "";
   }
 
-  void enqueue(Stream& stream, const GemmPass& pass) override {
-    const auto found = operations_.find(&pass);
-    if (found == operations_.end()) {
-      return enqueue_gemm_pass(blas_, stream, pass, inputs_->data(), outputs_->data());
-    }
+  void replace_gemms(const GemmPass& pass, Operations operations) {
+    if (operations.empty()) return;
+    convolutions_[&pass] = {
+        .operations = std::move(operations),
+        .rest = {.layer = pass.layer, .gemms = {}, .lookup = {}, .sweep = pass.sweep}};
+  }
+
+  void call_cudnn(Stream& stream, const ConvolutionPass& pass) {
     try {
-      for (const auto& [operation, buffers] : found->second)
+      for (const auto& [operation, buffers] : pass.operations)
         cudnn_->enqueue(*operation, buffers, stream);
     } catch (const BackendError& error) {
-      throw BackendError(fmt::format("layer {}: {}", pass.layer, error.what()));
+      throw BackendError(fmt::format("layer {}: {}", pass.rest.layer, error.what()));
     }
+  }
+
+  void enqueue(Stream& stream, const GemmPass& pass) override {
+    const auto found = convolutions_.find(&pass);
+    if (found == convolutions_.end())
+      return enqueue_gemm_pass(blas_, stream, pass, inputs_->data(), outputs_->data());
+    const ConvolutionPass& own = found->second;
+    if (own.graph && !cuda_stream(stream).is_captured()) {
+      own.graph->launch_on(stream);
+    } else {
+      call_cudnn(stream, own);
+    }
+    if (!own.rest.empty())
+      enqueue_gemm_pass(blas_, stream, own.rest, inputs_->data(), outputs_->data());
   }
 
   CudaDevice& device_;
@@ -115,7 +151,9 @@ class CudaGemmCompute final : public PlannedCompute {
   const std::unique_ptr<Buffer> outputs_;
   Cudnn* cudnn_ = nullptr;
   std::unique_ptr<Buffer> workspace_;
-  std::map<const GemmPass*, Operations> operations_;  // They replace these passes of the plan.
+  std::unique_ptr<Stream> capture_stream_;
+  std::map<const GemmPass*, ConvolutionPass>
+      convolutions_;  // They replace these passes of the plan.
   ConvolutionCounts counts_;
 };
 
@@ -152,7 +190,8 @@ void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers,
 
 std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
-    std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision, Cudnn* cudnn) {
+    std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision, Cudnn* cudnn,
+    ConvolutionLaunch launch) {
   if (const std::string why = unsupported_by_gpu(device.gpu(), precision); !why.empty())
     throw UnsupportedError(why + ": use fp32");
   check_cuda_memory(device, layers, 0, cudnn != nullptr, stored_as(precision));
@@ -160,6 +199,7 @@ std::unique_ptr<Compute> make_cuda_gemm_compute(
       device, make_gpu_plan(layers, cudnn != nullptr, stored_as(precision), cache_of(device)),
       std::move(backward_layers), precision);
   compute->prepare_convolutions(layers, cudnn);
+  if (launch == ConvolutionLaunch::kGraph) compute->capture_convolutions();
   return compute;
 }
 

@@ -41,6 +41,7 @@ def _work(layer: Layer, doubled: Layer | None) -> dict[str, Any]:
         entry.update(convolution=layer.convolution, inputs=images * math.prod(layer.convolution["input"]))
     optional = {
         "axes": layer.axes if layer.axes > 2 else 0,
+        "pooled": layer.pooled // samples,
         "weights": layer.weights,
         "products": products,
         "masked": layer.masked // samples if layer.backward else 0,

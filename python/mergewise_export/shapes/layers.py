@@ -32,6 +32,7 @@ class Layer:
     output: tuple[int, ...] = ()
     inputs: int = 0
     moved: int = 0  # the activations that it reads and writes
+    pooled: int = 0  # the outputs of its pooling times the area of their window
     weights: int = 0  # the trained and frozen weights that it reads
     parameters: list[str] = field(default_factory=list)
     input_gradient: bool = True
@@ -72,6 +73,17 @@ def kind_of(name: str, operator: Any) -> str:
     if name in ("cat", "stack"):
         return "concat"
     return "activation" if torch.Tag.pointwise in operator.tags and name != "clone" else "other"
+
+
+def pooled_elements(name: str, args: Any, output: torch.Tensor) -> int:
+    """Returns the outputs of a pooling times the area of their window, or 0 for any other operator."""
+    if "pool" not in name or "unpool" in name:
+        return 0
+    if "adaptive" in name:
+        return max(args[0].numel(), output.numel())
+    window = args[1] if len(args) > 1 and isinstance(args[1], (list, tuple)) else []
+    axes = 3 if "3d" in name else 2
+    return output.numel() * math.prod(window if len(window) > 1 else list(window) * axes) if window else 0
 
 
 def distinct_elements(tensor: torch.Tensor) -> int:

@@ -208,7 +208,7 @@ class Recorder(TorchDispatchMode):
         if name in FIRST_FACTOR and all(tensor.numel() for tensor in operands):
             layer = self._product(name, args, results[0])
         else:
-            layer = Layer(layers.kind_of(name, operator))
+            layer = Layer(layers.kind_of(name, operator), pooled=layers.pooled_elements(name, args, results[0]))
             if operator.namespace != "aten" or name in layers.UNCOUNTED:
                 self.assume(f"The operator {operator._schema.name} counts only with the bytes that it moves.")
         if name.startswith("new_") or name.endswith("_like"):
@@ -264,6 +264,7 @@ class Recorder(TorchDispatchMode):
         if joins and self._open and self._open.module == new.module:
             self._open.kind = max(self._open.kind, new.kind, key=layers.KINDS.index)
             self._open.moved += new.moved
+            self._open.pooled += new.pooled
             return self._open
         name = new.module or type(self.modules[0]).__name__
         self._names[name] += 1

@@ -139,7 +139,8 @@ def _arithmetic(case: Case, config: Config, environment: Environment) -> Fields:
     if precision == "fp32" and not convolutions and not (environment.gpu and config.has_real_gemms):
         return {}
     cudnn = f"{case.cudnn_convolutions} of {convolutions}"
-    return {"precision": precision} | ({"cudnn_convolutions": cudnn} if case.cudnn_convolutions else {})
+    pace = {"eager_host": "/".join(f"{ns / 1e3:g}" for ns in case.pace) + " us"} if case.pace else {}
+    return {"precision": precision} | pace | ({"cudnn_convolutions": cudnn} if case.cudnn_convolutions else {})
 
 
 def _priority(config: Config, on_gpus: bool) -> Fields:
@@ -247,6 +248,7 @@ def _details(case: Case, result: Result, config: Config, profile: Profile | None
         modeled=workload.times == "modelled" and not config.has_real_gemms,
         pinned=bool(costs) and not calibrated,
         compute_ns=amounts({"compute": case.compute_alone_ns}).get("compute"),
+        unpaced_ns=amounts({"compute": case.unpaced_ns}).get("compute", 0),
         distrust=tuple(sorted(case.distrust)),
         margin=margin_between(case.summary.low_ns, case.summary.high_ns) if case.summary else None,
     )

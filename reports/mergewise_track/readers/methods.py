@@ -30,6 +30,7 @@ class Method(IntEnum):
     LATENCY_OF_EVERY_RATIO = 12
     TIMED_OVERLAP = 13
     OWN_CLOCKS = 14
+    EAGER_PACE = 15
 
 
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
@@ -120,6 +121,8 @@ def work_of(case: Case, result: Result, config: Config, profile: Profile | None)
         Method.TIMED_OVERLAP: on_gpus and config.has_real_gemms,
         # Since then, each rank holds a collective by its own clock, and deducts what it overslept from the next one.
         Method.OWN_CLOCKS: case.link,
+        # It added the traffic of PyTorch's kernels to real layers, and replaced the kernels of sparse messages.
+        Method.EAGER_PACE: on_gpus and has_new_kernels,
     }
     return _latest(result.method, changes)
 
@@ -144,6 +147,7 @@ def work_of_steps(method: int, *, has_real_gemms: bool, on_gpus: bool, has_emula
     changes: dict[Method, object] = {
         Method.OWN_OPERANDS: has_real_gemms,
         Method.TIMED_OVERLAP: on_gpus and has_real_gemms,
+        Method.EAGER_PACE: on_gpus and has_real_gemms,
         Method.OWN_CLOCKS: has_emulated_link,
     }
     return _latest(method, changes)
@@ -194,6 +198,7 @@ def _had_simple_schedule(case: Case, profile: Profile | None) -> bool:
 def model_of(case: Case, result: Result, profile: Profile | None) -> int:
     """The aspect is how the case's times are modeled."""
     gathers_16_bits = case.strategy == "megatron" and case.gathered_dtype in ("bf16", "fp16")
+    has_16_bit_layers = profile and profile.param_dtype in ("bf16", "fp16")
     is_bert_on_v100 = case.accelerator == "v100" and case.workload.name.startswith("bert")
     changes: dict[Method, object] = {
         Method.CLUSTER_MODEL: case.cluster,
@@ -205,5 +210,7 @@ def model_of(case: Case, result: Result, profile: Profile | None) -> int:
         Method.OWN_PRIORITIES: result.simulated and case.cluster and (gathers_16_bits or result.verdict.clusters),
         Method.FSDP2_SCHEDULE: _had_simple_schedule(case, profile),
         Method.LATENCY_OF_EVERY_RATIO: min_latency_of(case, result) == "alone",
+        # It added the traffic of PyTorch's kernels to layers in 16 bits, and refitted the compressors' costs.
+        Method.EAGER_PACE: result.simulated and (has_16_bit_layers or "compression_modelled" in case.flags),
     }
     return _latest(result.method, changes)

@@ -11,10 +11,12 @@
 #include <chrono>
 #include <cstdlib>
 #include <mutex>
+#include <optional>
 #include <random>
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 namespace mergewise::hollow {
 namespace {
@@ -24,6 +26,7 @@ using Stream = ContendedClock::Stream;
 // All times are in nanoseconds.
 constexpr double kShortestKernel = 1e3;
 constexpr double kOwnLaunchCall = 4e3;
+constexpr double kGraphLaunchCall = 10e3;
 constexpr double kNcclLaunchCall = 8e3;
 constexpr double kLinkLatency = 25e3;
 constexpr double kLayerNoise = 0.02;
@@ -66,6 +69,12 @@ double slowness() {
   return current_gpu() == gpu_count() - 1 ? factor : 1;
 }
 
+// Only a sequence of layers can be captured.
+struct LayerGraph {
+  std::vector<fake_cuda::Demand> layers;
+  bool has_other_work = false;
+};
+
 // A process uses one GPU, which it has chosen before its first work.
 struct Gpu {
   const GpuModel& model = gpu_model();
@@ -76,6 +85,7 @@ struct Gpu {
   std::minstd_rand random{static_cast<unsigned>(1 + current_gpu())};
   std::normal_distribution<double> noise{1, kLayerNoise};
   Kernel collective{Kernel::Kind::kCollective};  // what NCCL will launch next
+  std::optional<LayerGraph> captured;
 };
 Gpu& gpu() {
   static Gpu& own = *new Gpu;  // NCCL's threads may outlive main().
@@ -96,6 +106,7 @@ int record_event(Event* event, void* stream) {
 }
 
 int wait_for_event(void* stream, const Event& event) {
+  if (is_main_thread() && gpu().captured) gpu().captured->has_other_work = true;
   if (const auto mark = event.mark(); mark && is_main_thread())
     gpu().clock.wait(stream_of(stream), mark);
   return 0;
@@ -107,6 +118,19 @@ int synchronize_event(const Event& event) {
   } else if (const auto mark = event.mark()) {
     gpu().clock.synchronize(mark);
   }
+  return 0;
+}
+
+int end_capture(LayerGraph** out) {
+  LayerGraph graph = std::exchange(gpu().captured, std::nullopt).value();
+  *out = graph.has_other_work ? nullptr : new LayerGraph(std::move(graph));
+  return *out == nullptr ? int{cudaErrorNotSupported} : 0;
+}
+
+int launch_graph(const LayerGraph& graph, void* stream) {
+  double host_ns = kGraphLaunchCall;
+  for (const fake_cuda::Demand& layer : graph.layers)
+    contended::launch_layer(stream, layer, std::exchange(host_ns, 0));
   return 0;
 }
 
@@ -124,6 +148,7 @@ int elapsed_time(float* ms, const Event& from, const Event& to) {
 void contended::launch_layer(void* stream, const fake_cuda::Demand& demand, double host_ns) {
   if (!is_main_thread()) return;
   Gpu& own = gpu();
+  if (own.captured) return own.captured->layers.push_back(demand);
   const double ns = own.model.speed.roofline_ns(demand) * own.noise(own.random) * own.slower;
   own.clock.launch(
       stream_of(stream),
@@ -191,7 +216,14 @@ Entries contended_stream_entries() {
           {"cudaLaunchHostFunc",
            [](void*, void (*function)(void*), void* argument) { return function(argument), 0; }},
           {"cudaStreamQuery", kSucceeds},
-          {"cudaStreamBeginCapture", [] { return int{cudaErrorNotSupported}; }},
+          {"cudaStreamBeginCapture", [] { return gpu().captured.emplace(), 0; }},
+          {"cudaStreamEndCapture", [](void*, LayerGraph** out) { return end_capture(out); }},
+          {"cudaGraphInstantiate",
+           [](LayerGraph** out, LayerGraph* graph) { return *out = new LayerGraph(*graph), 0; }},
+          {"cudaGraphLaunch",
+           [](LayerGraph* graph, void* stream) { return launch_graph(*graph, stream); }},
+          {"cudaGraphDestroy", [](LayerGraph* graph) { return delete graph, 0; }},
+          {"cudaGraphExecDestroy", [](LayerGraph* graph) { return delete graph, 0; }},
           {"cudaStreamIsCapturing", [](void*, int* status) { return *status = 0, 0; }},
           {"cudaStreamGetCaptureInfo", [](void*, int* status) { return *status = 0, 0; }},
           {"cudaStreamGetCaptureInfo_v2", [](void*, int* status) { return *status = 0, 0; }}};

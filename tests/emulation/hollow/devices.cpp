@@ -24,7 +24,7 @@ int capability() { return gpu_model().capability; }
 GpuModel chosen_model() {
   const char* const clock = std::getenv("HOLLOW_CLOCK");
   const auto speed = fake_cuda::speed_of(clock != nullptr ? clock : "h100");
-  if (!speed) reject("HOLLOW_CLOCK", "h100 or t4");
+  if (!speed) reject("HOLLOW_CLOCK", "h100, h200 or t4");
   if (speed->name == "T4") return {*speed, 75, 40, false, 32};
   GpuModel model{*speed, 90, 132, true, 3700};
   if (clock != nullptr) return model;

@@ -21,7 +21,7 @@ using mergewise::fake_cuda::Demand;
 using Arithmetic = Demand::Arithmetic;
 
 constexpr double kGemmCallNs = 8e3;
-constexpr double kConvolutionCallNs = 15e3;
+constexpr double kConvolutionCallNs = 90e3;
 
 Demand demand_of(double elements, double flops, bool wide, bool allows_tf32) {
   if (!wide) return {2 * elements, flops, Arithmetic::kHalf};
@@ -80,7 +80,7 @@ extern "C" {
 using Data = const void*;
 
 cublasStatus_t cublasCreate_v2(cublasHandle_t* handle) {
-  if (!has_contended_clock()) reject("HOLLOW_CLOCK", "h100 or t4, which real layers need");
+  if (!has_contended_clock()) reject("HOLLOW_CLOCK", "h100, h200 or t4, which real layers need");
   *handle = new cublasContext;
   return CUBLAS_STATUS_SUCCESS;
 }

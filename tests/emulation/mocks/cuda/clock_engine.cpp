@@ -35,7 +35,7 @@ constexpr double kKernelNoise = 0.02;
 constexpr std::array<std::pair<std::string_view, double>, 10> kCallTimes{
     {{"kernel ", 4e3},
      {"cublasGemm", 8e3},
-     {"cudnnConvolution", 15e3},
+     {"cudnnConvolution", 90e3},
      {"cudnnFind", 50e6},
      {"nccl", 8e3},
      {"cudaMem", 4e3},

@@ -26,9 +26,10 @@ struct GpuSpeed {
   }
 };
 
-/// Knows "h100" and "t4". A T4 has no TF32.
+/// Knows "h100", "h200" and "t4". A T4 has no TF32.
 [[nodiscard]] inline std::optional<GpuSpeed> speed_of(std::string_view gpu) {
   if (gpu == "h100") return GpuSpeed{"H100", std::size_t{80} << 30U, 2700, {45e3, 300e3, 600e3}};
+  if (gpu == "h200") return GpuSpeed{"H200", std::size_t{140} << 30U, 4000, {45e3, 300e3, 600e3}};
   if (gpu == "t4") return GpuSpeed{"T4", std::size_t{15} << 30U, 240, {4.5e3, 4.5e3, 25e3}};
   return std::nullopt;
 }
