@@ -24,6 +24,7 @@ mergewise_library(cli
     plan/measured_case.cpp
     options/machine_facts.cpp
     options/model_options.cpp
+    options/network_options.cpp
     own_command.cpp
     plan_command.cpp
     plan/plan_document.cpp
@@ -42,7 +43,7 @@ mergewise_library(cli
     run/run_arguments.cpp
     run/run_command.cpp
     run/run_options.cpp
-    run/run_source.cpp run/run_networks.cpp run/run_notes.cpp
+    run/run_source.cpp run/run_notes.cpp
     selftest_command.cpp
     simulate_command.cpp
     options/strategy_flags.cpp

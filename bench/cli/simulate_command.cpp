@@ -81,12 +81,13 @@ void note_unstated_rule(const SimulateArguments& arguments, const SimulateConfig
   }
 }
 
-SimulateConfig chosen_config(const SimulateArguments& arguments) {
+SimulateConfig chosen_config(const SimulateArguments& arguments,
+                             std::vector<StrategyCommand>& commands) {
   JobFlags flags = arguments.flags;
   const StrategySelection selection{flags.strategies, flags.options, arguments.caps,
                                     arguments.own.parsed()};
   if (!arguments.config.empty())
-    return config_with_flags(arguments.config, flags, selection, arguments.ratios);
+    return config_with_flags(arguments.config, flags, selection, arguments.ratios, commands);
   check_file_or_flags("CONFIG", arguments.config, flags);
   flags.strategies = selection.built_in_names();
   if (flags.strategies.empty() && !selection.names.empty()) flags.strategies = {kDdpBaseline};
@@ -112,7 +113,8 @@ bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& con
 }
 
 ExitCode run_simulation(const SimulateArguments& arguments) {
-  SimulateConfig config = chosen_config(arguments);
+  std::vector<StrategyCommand> commands = arguments.own.parsed();
+  SimulateConfig config = chosen_config(arguments, commands);
   check_case_count(config);
   print_notes(notes_on_options(arguments.flags.options));
   if (!arguments.compressors.empty()) {
@@ -121,7 +123,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
   }
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config, arguments.framework);
-  simulation.commands = arguments.own.parsed();
+  simulation.commands = std::move(commands);
   print_notes(simulation.notes);
   const std::filesystem::path out = arguments.out.empty() ? "out/" + config.name : arguments.out;
   check_outputs_are_not_inputs(out, {"result.json"}, config.source, config.workloads);

@@ -2,6 +2,7 @@
 #include "bench/config/choices.hpp"
 
 #include "bench/core/quantity.hpp"
+#include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -32,6 +33,21 @@ OptionValue option_value(const Node& node) {
   // This rejects quoted numbers and leading zeros, as everywhere else in a file.
   if (!std::holds_alternative<std::string>(value)) (void)node.as_number(-1.7e308, 1.7e308);
   return value;
+}
+
+// PyTorch's argument is in MiB, and becomes the option that --bucket-cap-mb sets.
+void read_bucket_cap(const Node& value, const std::string& owner, Options& options) {
+  if (options.contains("cap_bytes"))
+    value.fail(
+        fmt::format("{}: 'cap_bytes' and '{}' are one option; keep one", owner, kBucketCapMb));
+  try {
+    const std::vector<Bytes> caps = parse_size_list(value.as_string(), "option 'bucket_cap_mb'");
+    if (caps.size() != 1)
+      throw InputError("'bucket_cap_mb' takes a cap or a list of caps to compare, as in [1, 5]");
+    options.set("cap_bytes", size_list_text(caps) + "MiB");
+  } catch (const InputError& error) {
+    value.fail(fmt::format("{}: {}", owner, error.what()));
+  }
 }
 
 void read_option(const Node& key, const Node& value, const std::string& owner,
@@ -91,8 +107,11 @@ std::vector<Options> read_swept_options(const Node& node, const std::string& own
   std::vector<Options> all(1);
   for (const auto& [key, value] : node.as_map()) {
     const auto spec = std::ranges::find(specs, as_id(key.text()), &OptionSpec::name);
-    const bool swept = value.is_list() && spec != specs.end() &&
-                       (spec->kind == OptionKind::kInteger || spec->kind == OptionKind::kNumber);
+    const bool is_cap = as_id(key.text()) == kBucketCapMb &&
+                        std::ranges::contains(specs, "caps", &OptionSpec::name);
+    const bool is_number = spec != specs.end() && (spec->kind == OptionKind::kInteger ||
+                                                   spec->kind == OptionKind::kNumber);
+    const bool swept = value.is_list() && (is_cap || is_number);
     const std::vector<Node> values = swept ? value.as_list() : std::vector{value};
     if (values.empty() || all.size() * values.size() > kMaxCombinations) {
       value.fail(fmt::format("{}: its lists make {} combinations, expected 1 to {}", owner,
@@ -100,8 +119,11 @@ std::vector<Options> read_swept_options(const Node& node, const std::string& own
     }
     std::vector<Options> longer;
     for (const Options& before : all) {
-      for (const Node& one : values)
-        read_option(key, one, owner, specs, longer.emplace_back(before));
+      for (const Node& one : values) {
+        Options& options = longer.emplace_back(before);
+        is_cap ? read_bucket_cap(one, owner, options)
+               : read_option(key, one, owner, specs, options);
+      }
     }
     all = std::move(longer);
   }

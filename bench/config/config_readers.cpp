@@ -349,6 +349,7 @@ std::string id_or_file(const Node& node, std::string_view kind, const std::vecto
 
 std::string read_accelerator(const Node& node, const ConfigVocabulary& vocabulary,
                              const std::filesystem::path& directory) {
+  if (!vocabulary.checks_hardware) return node.text();
   if (vocabulary.accelerator_id) {
     if (std::string id = vocabulary.accelerator_id(node.text()); id != node.text()) return id;
   }

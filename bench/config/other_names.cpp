@@ -128,7 +128,7 @@ constexpr OtherName kOtherNames[] = {
                "measure yours with `device: cuda`"},
     {.typed = "bucket_cap_mb",
      .key = "strategies",
-     .advice = "give DDP its caps as in `strategies: [{ddp: {cap_bytes: [1MiB, 25MiB]}}]`, or with "
+     .advice = "give DDP its caps as in `strategies: [{ddp: {bucket_cap_mb: [1, 25]}}]`, or with "
                "--bucket-cap-mb"},
     {.typed = "list", .flag = "dry-run"},
     {.typed = "config", .flag = "comm-ratio", .advice = "give the config without a flag"},

@@ -36,37 +36,65 @@ int all_ranks(const RunRequest& request, const MachineFacts& machine, ConfigNote
   return gpus_of(machine, ": give yours with --ranks", notes);
 }
 
-// Returns the processes of a run whose `ranks` are only the sizes of its jobs.
-int standing_processes(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
-  if (request.processes > 0) return request.processes;
-  if (machine.launched_ranks) return *machine.launched_ranks;
-  return runs_on_gpus(request) ? gpus_of(machine, "", notes) : 1;
+// Returns whether --device takes the job from CPUs, or from an emulated link, to real GPUs.
+bool is_moved_to_gpus(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
+  if (request.flags.device != DeviceKind::kCuda) return false;
+  if (request.device != DeviceKind::kCuda) return true;
+  // A single GPU needs its config's emulated link, which only several ranks replace.
+  const bool has_own_link = request.link && request.flags.link == LinkFlag::kNone;
+  return (has_own_link || request.ranks_of_one_gpu > 0) && all_ranks(request, machine, notes) > 1;
+}
+
+// Returns the ranks of each job if each of them is a process.
+std::vector<int> real_ranks(const RunRequest& request, const MachineFacts& machine, bool is_moved,
+                            ConfigNotes& notes) {
+  if (!request.flags.swept_ranks.empty()) return request.flags.swept_ranks;
+  const bool is_for_one_gpu = runs_on_gpus(request) && request.ranks_of_one_gpu > 0;
+  const RankChoice asked =
+      request.ranks.value_or(is_for_one_gpu ? RankChoice{.numbers = {1}} : RankChoice{});
+  if (asked.numbers.size() <= 1) {
+    const bool takes_all = asked.is_all() || is_moved || request.flags.ranks;
+    return takes_all ? std::vector{all_ranks(request, machine, notes)} : asked.numbers;
+  }
+  const int most = std::ranges::max(asked.numbers);
+  const bool takes_own_gpus = request.flags.device == DeviceKind::kCuda && machine.gpus &&
+                              !machine.launched_ranks && !request.flags.ranks;
+  if (!takes_own_gpus || most <= machine.gpus->count) return asked.numbers;
+  throw InputError(fmt::format(
+      "{} asks for a case with {} ranks, but this host has {}: change `ranks`, or start that many "
+      "with a launcher (docs/clusters.md)",
+      request.source.string(), most, counted(machine.gpus->count, "GPU")));
 }
 
 std::vector<int> asked_ranks(const RunRequest& request) {
   if (!request.flags.swept_ranks.empty()) return request.flags.swept_ranks;
-  return request.ranks.value_or(RankChoice{}).numbers;
+  const bool counts_processes = request.ranks_of_one_gpu > 0;
+  return counts_processes ? std::vector<int>() : request.ranks.value_or(RankChoice{}).numbers;
 }
 
-void use_named_networks(const RunRequest& request, const MachineFacts& machine, RunConfig& config,
-                        ConfigNotes& notes) {
+// On a named network, whatever processes there are stand for each job's ranks.
+void choose_standing_ranks(const RunRequest& request, const MachineFacts& machine,
+                           RunConfig& config, ConfigNotes& notes) {
   if (!request.nccl_sweep.empty()) {
     throw InputError(fmt::format(
         "{}: a named network has the same times with all settings of NCCL: leave out `nccl_sweep`, "
         "or measure the real network with --link real",
         request.source.string()));
   }
-  config.processes = standing_processes(request, machine, notes);
+  const bool is_for_one_gpu = request.ranks_of_one_gpu > 0 && request.ranks &&
+                              !request.ranks->is_all() && !request.flags.device;
+  const bool takes_gpus = runs_on_gpus(request) && !is_for_one_gpu && !machine.launched_ranks;
+  config.processes = takes_gpus ? gpus_of(machine, "", notes) : machine.launched_ranks.value_or(1);
   config.ranks = asked_ranks(request);
-  if (config.ranks.empty()) config.ranks = {std::max(config.processes, kDefaultRanks)};
+  const int of_one = std::max(request.ranks_of_one_gpu, kDefaultRanks);
+  if (config.ranks.empty()) config.ranks = {config.processes > 1 ? config.processes : of_one};
 }
 
-// Nothing stands for absent ranks any longer.
-void use_real_link(const RunRequest& request, const MachineFacts& machine, RunConfig& config,
-                   ConfigNotes& notes) {
+// With --link real, nothing stands for absent ranks any longer.
+void choose_running_ranks(const RunRequest& request, const MachineFacts& machine, RunConfig& config,
+                          ConfigNotes& notes) {
   config.link.reset();
   config.networks.reset();
-  const bool is_one_gpu = request.link && request.link->ranks > 0;
   config.ranks = asked_ranks(request);
   int processes = all_ranks(request, machine, notes);
   const bool chooses_processes = !machine.launched_ranks && !request.flags.ranks;
@@ -81,63 +109,61 @@ void use_real_link(const RunRequest& request, const MachineFacts& machine, RunCo
         "--link real: one process has no network to measure, so start several with a launcher "
         "(docs/clusters.md), on several GPUs, or with --ranks");
   }
-  if (is_one_gpu || (config.ranks.size() == 1 && !request.networks)) config.ranks.clear();
+  if (config.ranks.size() == 1 && !request.networks) config.ranks.clear();
   std::erase_if(config.ranks, [&](int ranks) { return ranks >= processes; });
   config.ranks.push_back(processes);
 }
 
-// Returns whether --device takes the job from CPUs, or from an emulated link, to real GPUs.
-bool is_moved_to_gpus(const RunRequest& request, const MachineFacts& machine, ConfigNotes& notes) {
-  if (request.flags.device != DeviceKind::kCuda) return false;
-  if (request.device != DeviceKind::kCuda) return true;
-  // A single GPU needs its config's emulated link, which only several ranks replace.
-  return request.link && request.flags.link == LinkFlag::kNone &&
-         all_ranks(request, machine, notes) > 1;
-}
-
-void check_enough_gpus(const RunRequest& request, const MachineFacts& machine, int ranks) {
-  const bool takes_own_gpus = machine.gpus && !machine.launched_ranks && !request.flags.ranks;
-  if (!takes_own_gpus || ranks <= machine.gpus->count) return;
-  throw InputError(fmt::format(
-      "{} asks for a case with {} ranks, but this host has {}: change `ranks`, or start that many "
-      "with a launcher (docs/clusters.md)",
-      request.source.string(), ranks, counted(machine.gpus->count, "GPU")));
-}
-
-std::vector<int> ranks_for(const RunRequest& request, const MachineFacts& machine, bool is_moved,
-                           ConfigNotes& notes) {
-  if (!request.flags.swept_ranks.empty()) return request.flags.swept_ranks;
-  const bool emulates_peers = runs_on_gpus(request) && request.link && request.link->ranks > 0;
-  const RankChoice asked =
-      request.ranks.value_or(emulates_peers ? RankChoice{.numbers = {1}} : RankChoice{});
-  if (asked.numbers.size() > 1) {
-    if (request.flags.device == DeviceKind::kCuda)
-      check_enough_gpus(request, machine, std::ranges::max(asked.numbers));
-    return asked.numbers;
-  }
-  const bool takes_all = asked.is_all() || is_moved || request.flags.ranks;
-  return takes_all ? std::vector{all_ranks(request, machine, notes)} : asked.numbers;
-}
-
-std::optional<RunConfig::Link> link_for(const RunRequest& request, int ranks, bool is_moved,
-                                        ConfigNotes& notes) {
-  if (!request.link) return std::nullopt;
-  RunConfig::Link link = *request.link;
+// Each rank is a process, unless a single GPU emulates its peers.
+void choose_ranks_on_link(const RunRequest& request, const MachineFacts& machine, RunConfig& config,
+                          ConfigNotes& notes) {
+  const bool is_moved = is_moved_to_gpus(request, machine, notes);
+  config.ranks = real_ranks(request, machine, is_moved, notes);
+  if (!request.link) return;
   const bool is_flag = request.flags.link == LinkFlag::kEmulated;
+  const LinkScope scope = request.link->scope;
   const bool suits_one_gpu =
-      is_flag || link.ranks > 0 || link.only_on_one_host || link.only_on_one_gpu;
-  if (runs_on_gpus(request) && ranks == 1 && suits_one_gpu) {
-    link.ranks = std::max(link.ranks, 2);
+      is_flag || request.ranks_of_one_gpu > 0 || scope != LinkScope::kEverywhere;
+  if (runs_on_gpus(request) && config.ranks == std::vector{1} && suits_one_gpu) {
+    config.processes = 1;
+    config.ranks = {std::max(request.ranks_of_one_gpu, kDefaultRanks)};
     if (is_moved) {
       notes.push_back(fmt::format("--device cuda: one GPU stands for {} ranks on the emulated link",
-                                  link.ranks));
+                                  config.ranks.front()));
     }
-    return link;
+  } else if (scope == LinkScope::kOneGpu) {
+    config.link.reset();
+  } else if (is_moved && !is_flag) {
+    notes.emplace_back("--device cuda runs without the emulated link");
+    config.link.reset();
+  } else if (request.ranks_of_one_gpu > 0 && !is_flag) {
+    throw InputError(fmt::format(
+        "{}: in 'link', 'ranks' is for a single GPU that stands for several: give it with 'device: "
+        "cuda' and 'ranks: [1]', and otherwise write how many ranks to run as 'ranks' of the "
+        "config "
+        "itself",
+        request.source.string()));
   }
-  if (link.only_on_one_gpu) return std::nullopt;
-  if (!is_moved || is_flag) return link;
-  notes.emplace_back("--device cuda runs without the emulated link");
-  return std::nullopt;
+}
+
+void choose_ranks_and_network(const RunRequest& request, const MachineFacts& machine,
+                              RunConfig& config, ConfigNotes& notes) {
+  const bool is_real = request.flags.link == LinkFlag::kReal;
+  if (request.processes) {
+    config.ranks = request.ranks.value().numbers;
+    config.processes = *request.processes;
+  } else if (is_real && (request.link || request.networks)) {
+    choose_running_ranks(request, machine, config, notes);
+  } else if (request.networks) {
+    choose_standing_ranks(request, machine, config, notes);
+  } else {
+    choose_ranks_on_link(request, machine, config, notes);
+  }
+  // The waits of a slowed link would make it another network.
+  if (is_real) config.ratio_rule = {.of_compressed = config.ratio_rule.of_compressed};
+  // The smaller jobs of a scaling curve lie where a training of their size would.
+  const bool is_real_curve = config.ranks.size() > 1 && !config.holds_collectives();
+  if (is_real_curve && !request.names_placement) config.placement = Placement::kPacked;
 }
 
 bool lacks_shapes_for_gpus(const RunRequest& request) {
@@ -257,18 +283,10 @@ ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& mac
   RunConfig config;
   copy_shared_keys(request, config);
   config.device = device_of(request);
-  if (request.flags.link == LinkFlag::kReal && (request.link || request.networks)) {
-    use_real_link(request, machine, config, notes);
-  } else if (request.networks) {
-    use_named_networks(request, machine, config, notes);
-  } else {
-    const bool is_moved = is_moved_to_gpus(request, machine, notes);
-    config.ranks = ranks_for(request, machine, is_moved, notes);
-    config.link = link_for(request, std::ranges::max(config.ranks), is_moved, notes);
-  }
+  choose_ranks_and_network(request, machine, config, notes);
   config.compute = compute_for(request, machine, config.most_running_ranks(), notes);
   // On a single GPU's emulated link, a run skips these settings with any NCCL.
-  if (machine.gpus && !(config.link && config.link->ranks > 0))
+  if (machine.gpus && !config.emulates_peers())
     config.nccl_sweep = supported_sweep(request, *machine.gpus, notes);
   config.nvtx = request.nvtx.value_or(RangeLevel::kOff);
   config.is_profiled = !request.nvtx && machine.is_under_profiler;
@@ -285,7 +303,7 @@ ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& mac
 }
 
 RunConfig on_several_hosts(RunConfig config) {
-  if (config.link && config.link->only_on_one_host) config.link.reset();
+  if (config.link && config.link->scope == LinkScope::kOneHost) config.link.reset();
   return config;
 }
 
@@ -296,6 +314,8 @@ RunRequest request_to_repeat(const RunConfig& config) {
   request.grad_dtype = config.grad_dtype;
   request.device = config.device;
   request.ranks = RankChoice{config.ranks};
+  request.processes = config.processes;
+  request.names_placement = true;
   const RunConfig::Compute& compute = config.compute;
   request.compute = {.mode = compute.mode,
                      .accelerator = compute.accelerator,

@@ -17,6 +17,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <functional>
+#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -63,9 +64,12 @@ struct ConfigVocabulary {
   std::function<std::string(const std::string&)> accelerator_id{};
   /// An optional callback that validates a map of compressors' costs, and returns it as JSON.
   std::function<std::string(const Node&)> compressor_costs{};
+  /// If false, accelerators and clusters are taken as they are written, as a result stores them.
+  bool checks_hardware = true;
 };
 
 inline constexpr std::int64_t kMaxLoraRank = 4096;
+inline constexpr int kOneForEachRank = std::numeric_limits<int>::max();
 
 /// One entry of a config's `workloads`: `{model: resnet50, batch: 64}`, `{profile: FILE}` or
 /// `{file: MODEL.yaml}`. Exactly one of `model`, `profile` and `file` is set. The config's paths
@@ -129,22 +133,16 @@ struct RunKeys {
     static constexpr double kMostGbps = 1e6;
     double a_us = 0;  ///< The latency of a collective in microseconds, from 0 to kMostUs.
     double gbps = 0;  ///< The bandwidth in Gbit/s, from kLeastGbps to kMostGbps.
-    /// The world size that a single GPU emulates, at least 2. With 0, the running ranks count.
-    int ranks = 0;
-    /// Whether ranks on several hosts use their real network instead.
-    bool only_on_one_host = false;
+    /// A config writes `only_on_one_host` or `only_on_one_gpu`.
+    LinkScope scope = LinkScope::kEverywhere;
     /// Whether a job with a ratio and real GEMMs on a GPU takes the batch that reaches
     /// `min_backward`, and gets the rate that gives the ratio, even one above `gbps`.
     bool follows_batch = false;
-    /// Whether only a single GPU gets this link. CPUs and several GPUs then use their real one.
-    bool only_on_one_gpu = false;
     friend bool operator==(const Link&, const Link&) = default;
   };
   /// A config has at most one of these two. Without either, the real network is measured.
   std::optional<Link> link;
   std::optional<NamedNetworks> networks;
-  /// On named networks, the processes that stand for each job's ranks. It is no key.
-  int processes = 0;
   /// Settings of NCCL. A CTA is a CUDA thread block.
   struct Nccl {
     static constexpr int kMostCtas = 64;
@@ -193,7 +191,9 @@ struct RunKeys {
 /// What a run measures. It is made once, from the user's request and the facts of the machine.
 struct RunConfig : RunKeys {
   std::vector<ChoiceConfig> compressors{{"none", {}}};
-  std::vector<int> ranks{1};  ///< The world sizes to measure.
+  std::vector<int> ranks{1};  ///< The sizes of the jobs.
+  /// At most so many processes run a job, and stand for all its ranks. It is no key.
+  int processes = kOneForEachRank;
   DeviceKind device = DeviceKind::kCpu;
   /// Specifies how the forward and backward passes are executed.
   struct Compute {
@@ -221,20 +221,13 @@ struct RunConfig : RunKeys {
   /// nobody chose `nvtx`. It is no key, and may differ between ranks.
   bool is_profiled = false;
 
-  /// Returns the number of ranks of each job. Fewer processes may stand for them.
-  [[nodiscard]] std::vector<int> job_ranks() const {
-    return link && link->ranks > 0 ? std::vector{link->ranks} : ranks;
-  }
   /// Returns how many processes run a job of this many ranks.
-  [[nodiscard]] int running_ranks(int of_job) const {
-    if (networks) return std::min(of_job, processes);
-    return link && link->ranks > 0 ? 1 : of_job;
-  }
-  [[nodiscard]] int most_running_ranks() const {
-    return running_ranks(*std::max_element(ranks.begin(), ranks.end()));
-  }
+  [[nodiscard]] int running_ranks(int of_job) const { return std::min(of_job, processes); }
+  [[nodiscard]] int most_running_ranks() const { return running_ranks(std::ranges::max(ranks)); }
   /// Returns whether collectives are held to the times of a modeled network.
   [[nodiscard]] bool holds_collectives() const { return link || networks; }
+  /// Returns whether a single process stands for all ranks, so that nothing is really sent.
+  [[nodiscard]] bool emulates_peers() const { return processes == 1; }
 
   friend bool operator==(const RunConfig&, const RunConfig&) = default;
 };

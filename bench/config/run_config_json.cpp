@@ -37,9 +37,8 @@ json choice_json(const ChoiceConfig& choice) {
 
 json link_json(const RunConfig::Link& link) {
   json object = {{"a_us", link.a_us}, {"gbps", link.gbps}};
-  if (link.ranks > 0) object["ranks"] = link.ranks;
-  if (link.only_on_one_host) object["only_on_one_host"] = true;
-  if (link.only_on_one_gpu) object["only_on_one_gpu"] = true;
+  if (link.scope == LinkScope::kOneHost) object["only_on_one_host"] = true;
+  if (link.scope == LinkScope::kOneGpu) object["only_on_one_gpu"] = true;
   if (link.follows_batch) object["follows_batch"] = true;
   return object;
 }
@@ -142,6 +141,10 @@ json to_json(const RunConfig& config) {
     object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
   }
   if (config.link) object["link"] = detail::link_json(*config.link);
+  if (config.link && config.emulates_peers()) {
+    object["ranks"] = json::array({1});
+    object["link"]["ranks"] = config.ranks.front();
+  }
   if (config.networks) object["link"] = detail::link_json(*config.networks);
   if (config.nccl) object["nccl"] = nccl_json(*config.nccl);
   if (!config.nccl_sweep.empty()) {

@@ -128,6 +128,8 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
   if (auto node = root.find("link")) {
     request.networks = detail::read_networks(*node, directory, vocabulary);
     if (!request.networks) request.link = read_link(*node, request.ratio_rule);
+    if (auto ranks = node->find("ranks"))
+      request.ranks_of_one_gpu = small_integer(*ranks, 2, detail::kMaxRanks);
   }
   if (auto node = root.find("nccl")) request.nccl = settled(*node, read_nccl(*node));
   if (auto node = root.find("nccl_sweep")) {
@@ -137,8 +139,10 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
     request.accumulation = small_integer(*node, 1, kMaxIterations);
   }
   if (auto node = root.find("grad_dtype")) request.grad_dtype = read_grad_dtype(*node);
-  if (auto node = root.find("placement"))
+  if (auto node = root.find("placement")) {
     request.placement = mode_from<Placement>(*node, "placement");
+    request.names_placement = true;
+  }
   if (auto node = root.find("buffers")) request.buffers = mode_from<BufferMode>(*node, "buffers");
   if (auto node = root.find("iterations")) request.iterations = read_iterations(*node);
   if (auto node = root.find("search")) request.search = mode_from<SearchMode>(*node, "search");
@@ -250,9 +254,10 @@ RunConfig::Link detail::read_link(const Node& node, const RatioRule& rule) {
   RunConfig::Link link{
       node.at("a_us").as_number(0, RunConfig::Link::kMostUs),
       node.at("gbps").as_number(RunConfig::Link::kLeastGbps, RunConfig::Link::kMostGbps)};
-  if (auto ranks = node.find("ranks")) link.ranks = small_integer(*ranks, 2, detail::kMaxRanks);
-  if (auto local = node.find("only_on_one_host")) link.only_on_one_host = local->as_bool();
-  if (auto alone = node.find("only_on_one_gpu")) link.only_on_one_gpu = alone->as_bool();
+  for (const auto& [key, scope] : {std::pair("only_on_one_host", LinkScope::kOneHost),
+                                   {"only_on_one_gpu", LinkScope::kOneGpu}}) {
+    if (const auto only = node.find(key); only && only->as_bool()) link.scope = scope;
+  }
   if (auto follows = node.find("follows_batch")) {
     link.follows_batch = follows->as_bool();
     if (link.follows_batch && rule.min_backward_ns == 0)
@@ -278,6 +283,7 @@ std::optional<NamedNetworks> detail::read_networks(const Node& node,
   const NamedNetworks networks{
       .clusters = values("clusters", "cluster",
                          [&](const Node& one) {
+                           if (!vocabulary.checks_hardware) return one.text();
                            return id_or_file(one, "cluster", vocabulary.clusters, directory);
                          }),
       .bandwidths_gbps = values(
@@ -334,26 +340,32 @@ bool names_all_strategies(const Node& root) {
   return std::any_of(node.as_list().begin(), node.as_list().end(), detail::is_all);
 }
 
-RunRequest run_request_from(const Node& root, const std::filesystem::path& source,
-                            const ConfigVocabulary& vocabulary) {
+RunRequest run_settings_from(const Node& root, const std::filesystem::path& source,
+                             const ConfigVocabulary& vocabulary) {
   check_config_keys(ConfigReader::kRun, root);
-  const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
   RunRequest request;
   request.source = source;
   request.name = detail::read_name(root.at("name"));
+  if (auto node = root.find("compressors")) {
+    request.compressors = detail::read_compressors(*node, vocabulary);
+  }
+  if (auto node = root.find("ranks"))
+    request.ranks = detail::is_all(*node) ? RankChoice{} : RankChoice{detail::read_ranks(*node)};
+  read_settings(root, std::filesystem::absolute(source).parent_path(), vocabulary, request);
+  return request;
+}
+
+RunRequest run_request_from(const Node& root, const std::filesystem::path& source,
+                            const ConfigVocabulary& vocabulary) {
+  const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
+  RunRequest request = run_settings_from(root, source, vocabulary);
   request.workloads = detail::read_workloads(root.at("workloads"), directory, vocabulary);
   request.has_layer_shapes = std::ranges::all_of(
       request.workloads, [](const WorkloadConfig& job) { return job.profile.empty(); });
   request.strategies = detail::read_strategies(root.at("strategies"), directory, vocabulary);
   request.all_strategies = names_all_strategies(root);
-  if (auto node = root.find("compressors")) {
-    request.compressors = detail::read_compressors(*node, vocabulary);
-  }
   request.strategies_by_compressor = detail::read_strategies_by_compressor(
       root, directory, vocabulary, named_or_none(request.compressors));
-  if (auto node = root.find("ranks"))
-    request.ranks = detail::is_all(*node) ? RankChoice{} : RankChoice{detail::read_ranks(*node)};
-  read_settings(root, directory, vocabulary, request);
   return with_location(root.at("workloads"), "", [&] {
     check_case_count(request);
     return request;

@@ -56,6 +56,10 @@ struct RunRequest : RunKeys {
   std::optional<DeviceKind> device;
   std::optional<std::string> collective;
   std::optional<RankChoice> ranks;
+  /// `link.ranks`: the size of the job if a single GPU runs it, on whatever network; otherwise 0.
+  int ranks_of_one_gpu = 0;
+  std::optional<int> processes;  ///< Only a repetition has them, whose `ranks` are final too.
+  bool names_placement = false;
   ComputeRequest compute;
   std::optional<ComputeRequest> compute_on_gpus;  ///< It replaces `compute` on GPUs.
   std::optional<RangeLevel> nvtx;
@@ -72,6 +76,11 @@ struct RunRequest : RunKeys {
 /// Throws like load_run_config().
 [[nodiscard]] RunRequest run_request_from(const Node& root, const std::filesystem::path& source,
                                           const ConfigVocabulary& vocabulary);
+
+/// Reads all keys of that config but its workloads and strategies, which are the only ones whose
+/// files it opens. Throws like load_run_config().
+[[nodiscard]] RunRequest run_settings_from(const Node& root, const std::filesystem::path& source,
+                                           const ConfigVocabulary& vocabulary);
 
 /// Returns the request that names every value of a config, so that no default can change it.
 [[nodiscard]] RunRequest request_to_repeat(const RunConfig& config);

@@ -4,6 +4,7 @@
 #include "bench/config/choices.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
+#include "bench/config/resolve_config.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -126,25 +127,34 @@ void read_costs(const Node& root, const ConfigVocabulary& vocabulary, SimulateCo
   config.update = root.find("update");
 }
 
-// The layers and compressors are those that a run on CPUs would simulate, unless the simulation has
-// its own keys for them.
-void read_replay(const Node& root, const std::filesystem::path& directory,
-                 const ConfigVocabulary& vocabulary, SimulateConfig& config) {
-  config.networks = detail::read_networks(root.at("link"), directory, vocabulary);
-  if (!config.networks) config.link = detail::read_link(root.at("link"), config.ratio_rule);
-  const auto ranks = root.find("ranks");
-  config.ranks =
-      !ranks || detail::is_all(*ranks) ? std::vector{kDefaultRanks} : detail::read_ranks(*ranks);
-  if (config.link && config.link->ranks > 0) config.ranks = {config.link->ranks};
-  const auto node = root.find("compute");
-  const ComputeRequest compute =
-      node ? detail::read_compute(*node, directory, vocabulary) : ComputeRequest();
-  // Real layers are predicted with a GPU's times.
-  if (compute.mode != ComputeMode::kGemm) use_batches_of(DeviceKind::kCpu, config.workloads);
+// Returns what a run of the config would measure where its link applies. Real layers are predicted
+// with a GPU's times, so their run is the one on GPUs.
+RunConfig predicted_run(RunRequest request) {
+  const bool is_for_one_gpu = request.ranks_of_one_gpu > 0;
+  if (is_for_one_gpu || compute_mode_of(request) == ComputeMode::kGemm) {
+    request.device = DeviceKind::kCuda;
+    request.collective.reset();
+  }
+  if (is_for_one_gpu) request.ranks = RankChoice{.numbers = {1}};
+  if (is_for_one_gpu && request.flags.ranks > 1)
+    request.ranks_of_one_gpu = *std::exchange(request.flags.ranks, {});
+  if (!request.flags.swept_ranks.empty()) request.ranks_of_one_gpu = 0;
+  if (request.link) request.link->scope = LinkScope::kEverywhere;
+  request.nccl_sweep.clear();
+  return resolve_config(request, {}).config;
+}
+
+// The simulation's own keys for the GPU and the compressors' costs come first.
+void use_replay(const RunConfig& run, const Node& root, SimulateConfig& config) {
+  config.replay = run;
+  config.ranks = run.ranks;
+  use_batches_of(run.device, config.workloads);
   if (config.accelerator_names.empty())
-    config.accelerator_names =
-        config.accelerators = {compute.accelerator.value_or(RunConfig::Compute().accelerator)};
-  if (node && !config.compressor_costs) config.compressor_costs = node->find("compressor_costs");
+    config.accelerator_names = config.accelerators = {run.compute.accelerator};
+  const bool has_own_for_gpus = is_gpu(run.device) && root.find("compute_on_gpus");
+  const auto compute = root.find(has_own_for_gpus ? "compute_on_gpus" : "compute");
+  if (compute && !config.compressor_costs)
+    config.compressor_costs = compute->find("compressor_costs");
 }
 
 // Reads all keys but those of the hardware.
@@ -187,6 +197,9 @@ SimulateConfig config_without_hardware(const Node& root, const std::filesystem::
   check_config_keys(also_runs ? ConfigReader::kRun : ConfigReader::kSimulate, root);
   SimulateConfig config = read_jobs(root, source, vocabulary);
   use_batches_of(DeviceKind::kCuda, config.workloads);
+  if (also_runs && config.accelerator_names.empty())
+    config.accelerators = {
+        predicted_run(run_settings_from(root, source, vocabulary)).compute.accelerator};
   config.ratio_rule = {.of_compressed = config.ratio_rule.of_compressed};
   // The compressors cost what they would in a run on GPUs.
   const auto compute = root.find(root.find("compute_on_gpus") ? "compute_on_gpus" : "compute");
@@ -205,12 +218,12 @@ void use_networks(SimulateConfig& config, const NamedNetworks& networks) {
   config.root.reset();  // These keys stand elsewhere in its file, so errors get no line.
 }
 
-void check_suits_named_networks(const std::filesystem::path& source, const std::string& workload,
-                                bool has_ratio, bool has_own_costs) {
-  if (!has_ratio && !has_own_costs) return;
+void check_suits_network(const RunConfig& config, const std::string& workload, bool has_ratio,
+                         bool has_own_costs) {
+  if (!config.networks || (!has_ratio && !has_own_costs)) return;
   throw InputError(fmt::format(
       "{}: workload '{}' has {}, which does not go with named networks: leave out one of them",
-      source.string(), workload,
+      config.source.string(), workload,
       has_ratio ? "a `comm_ratio`" : "a profile with its own costs of collectives"));
 }
 
@@ -226,11 +239,19 @@ SimulateConfig load_simulate_config(const std::filesystem::path& file,
 }
 
 SimulateConfig simulate_config_from(const Node& root, const std::filesystem::path& source,
-                                    const ConfigVocabulary& vocabulary) {
+                                    const ConfigVocabulary& vocabulary,
+                                    const std::function<void(RunRequest&)>& use_flags) {
   check_config_keys(ConfigReader::kSimulate, root);
   const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
   SimulateConfig config = read_jobs(root, source, vocabulary);
-  if (simulates_link(root)) read_replay(root, directory, vocabulary, config);
+  if (simulates_link(root)) {
+    RunRequest request = run_settings_from(root, source, vocabulary);
+    request.workloads = config.workloads;
+    request.has_layer_shapes = std::ranges::all_of(
+        config.workloads, [](const WorkloadConfig& job) { return job.profile.empty(); });
+    if (use_flags) use_flags(request);
+    use_replay(predicted_run(std::move(request)), root, config);
+  }
   use_batches_of(DeviceKind::kCuda, config.workloads);
   read_clusters_and_ranks(root, directory, vocabulary, config);
   return detail::with_location(root.at("workloads"), "", [&] {
@@ -272,8 +293,11 @@ nlohmann::json to_json(const SimulateConfig& config) {
       object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
   }
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
-  if (config.link) object["link"] = detail::link_json(*config.link);
-  if (config.networks) object["link"] = detail::link_json(*config.networks);
+  if (const auto& run = config.replay) {
+    object["link"] =
+        run->link ? detail::link_json(*run->link) : detail::link_json(run->networks.value());
+    if (run->compute.mode == ComputeMode::kGemm) object["compute"] = to_json(*run).at("compute");
+  }
   if (!config.uses_own_costs() || config.predicts_replay()) object["ranks"] = config.ranks;
   if (config.hardware) object["hardware"] = to_json(*config.hardware);
   if (!config.latencies_us.empty()) object["hardware"]["network_latency_us"] = config.latencies_us;
@@ -299,9 +323,9 @@ void check_case_count(const SimulateConfig& config) {
   std::size_t strategies = config.strategies.size();
   for (const auto& [id, own] : config.strategies_by_compressor)
     strategies = std::max(strategies, own.size());
-  if (config.networks && config.uses_own_costs()) {
+  if (config.replay && config.replay->networks && config.uses_own_costs()) {
     SimulateConfig described = config;
-    use_networks(described, *config.networks);
+    use_networks(described, *config.replay->networks);
     return check_case_count(described);
   }
   const double cases =

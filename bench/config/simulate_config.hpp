@@ -5,11 +5,12 @@
 
 #include "bench/config/memory_config.hpp"
 #include "bench/config/node.hpp"
-#include "bench/config/run_config.hpp"
+#include "bench/config/run_request.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -107,11 +108,9 @@ struct SimulateConfig {
   /// have defaults in place of the other flags.
   std::optional<std::set<JobInput>> flags{};
   RatioRule ratio_rule{};
-  /// The emulated link of a run config without clusters. It gives its costs, for each of `ranks`,
-  /// to the workloads that have none, so that the simulation predicts the replay.
-  std::optional<RunConfig::Link> link{};
-  /// The same for a run on named networks.
-  std::optional<NamedNetworks> networks{};
+  /// What a run would measure, if this is its config with a `link` and without clusters. The
+  /// simulation then predicts that replay. The workloads and strategies above replace its own.
+  std::optional<RunConfig> replay{};
   /// By a compressor's id, the strategies that it has instead of `strategies`. It is empty until
   /// use_strategies_by_compressor() is called.
   std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
@@ -120,15 +119,15 @@ struct SimulateConfig {
 
   /// Returns whether there is no cluster, so that the costs are the profiles' own or the link's.
   [[nodiscard]] bool uses_own_costs() const { return clusters.empty() && !hardware; }
-  [[nodiscard]] bool predicts_replay() const { return link || networks; }
+  [[nodiscard]] bool predicts_replay() const { return replay.has_value(); }
 };
 
 /// Makes these the clusters, bandwidths and latencies that the config simulates.
 void use_networks(SimulateConfig& config, const NamedNetworks& networks);
-/// Throws InputError for a workload with a ratio or with its own costs of collectives, because
-/// these would replace the named networks' costs.
-void check_suits_named_networks(const std::filesystem::path& source, const std::string& workload,
-                                bool has_ratio, bool has_own_costs);
+/// Throws InputError if the config names networks, and the workload has a ratio or its own costs
+/// of collectives, which would replace theirs.
+void check_suits_network(const RunConfig& config, const std::string& workload, bool has_ratio,
+                         bool has_own_costs);
 
 /// Returns kFsdp if `fsdp` is the only strategy, or if all of its entries have options.
 [[nodiscard]] DataParallelism implied_parallelism(const std::vector<ChoiceConfig>& strategies);
@@ -145,13 +144,14 @@ void check_case_count(const SimulateConfig& config);
 [[nodiscard]] SimulateConfig load_simulate_config(const std::filesystem::path& file,
                                                   const ConfigVocabulary& vocabulary);
 /// Like load_simulate_config(), for a parsed file. Relative paths start at the directory of
-/// `source`.
-[[nodiscard]] SimulateConfig simulate_config_from(const Node& root,
-                                                  const std::filesystem::path& source,
-                                                  const ConfigVocabulary& vocabulary);
+/// `source`. If the file is a run's config, `use_flags` may change its request.
+[[nodiscard]] SimulateConfig simulate_config_from(
+    const Node& root, const std::filesystem::path& source, const ConfigVocabulary& vocabulary,
+    const std::function<void(RunRequest&)>& use_flags = {});
 
 /// Reads a config of either command, for hardware that the caller adds. It leaves out the file's
-/// link, clusters, ranks and measured times, and slows no link. Throws like load_simulate_config().
+/// link, clusters, ranks and measured times, and slows no link. A run's GPU stays the default.
+/// Throws like load_simulate_config().
 [[nodiscard]] SimulateConfig config_without_hardware(const Node& root,
                                                      const std::filesystem::path& source,
                                                      const ConfigVocabulary& vocabulary);

@@ -61,6 +61,9 @@ enum class Placement {
   kPacked,  ///< fills one host before it begins the next
 };
 
+/// Where an emulated link applies. Elsewhere, the ranks use their real network.
+enum class LinkScope { kEverywhere, kOneHost, kOneGpu };
+
 /// How sparingly NCCL uses thread blocks (CTAs).
 enum class CtaPolicy {
   kDefault,

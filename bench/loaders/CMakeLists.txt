@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 mergewise_library(loaders
-  SOURCES compressor_choice.cpp data_directory.cpp ddp_order.cpp default_batch.cpp device_rules.cpp exporter.cpp
+  SOURCES compressor_choice.cpp data_directory.cpp ddp_order.cpp default_batch.cpp device_rules.cpp exporter.cpp job_network.cpp
           exporter_cache.cpp load_workloads.cpp model_flags.cpp plan_file.cpp planning.cpp profile_cases.cpp resized_workload.cpp resolve_model.cpp
           shipped_configs.cpp simulated_compressor.cpp source_directory.cpp strategy_command.cpp stream_choice.cpp
           unit_notes.cpp vocabulary.cpp workload_profile.cpp

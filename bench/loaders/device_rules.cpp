@@ -33,9 +33,6 @@ std::vector<RuleCheck> check_cpu_rules(const RunConfig& config) {
        "'nccl_sweep' does not go with 'device: cpu', which has Gloo: leave it out"},
       {config.graphs, "'graphs' does not go with 'device: cpu': leave it out"},
       {config.activity, "'activity' does not go with 'device: cpu': leave it out"},
-      {config.link && config.link->ranks > 0,
-       "in 'link', 'ranks' is for a single GPU that stands for several: with 'device: cpu' write "
-       "how many ranks to run as 'ranks' of the config itself"},
   };
 }
 
@@ -49,10 +46,10 @@ std::vector<RuleCheck> check_gpu_settings(const RunConfig& config) {
   const std::size_t sets =
       config.workloads.size() * config.ranks.size() * config.compressors.size();
   return {
-      {config.link && (config.link->ranks > 0) != (config.ranks == std::vector<int>{1}),
+      {config.link && config.ranks == std::vector{1},
        "in 'link', 'ranks' says for how many a single GPU stands: give it with 'ranks: [1]', as in "
        "'ranks: 8', and leave it out on several GPUs"},
-      {emulates_ranks(config) && !can_be_emulated(nccl),
+      {config.holds_collectives() && config.emulates_peers() && !can_be_emulated(nccl),
        "over an emulated 'link' NCCL sends nothing: of 'nccl' only max_ctas and merge can be set"},
       {config.compute.mode == ComputeMode::kTimed && config.compute.precision != Precision::kFp32,
        "'precision' applies only to real GEMMs: add 'mode: gemm' to 'compute', or leave it out"},
@@ -91,12 +88,8 @@ std::vector<RuleCheck> check_gpu_rules(const RunConfig& config) {
 
 }  // namespace
 
-bool emulates_ranks(const RunConfig& config) {
-  return config.networks ? config.most_running_ranks() == 1 : config.link && config.link->ranks > 0;
-}
-
 bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks) {
-  return emulates_ranks(config) ? can_be_emulated(nccl) : ranks > 1;
+  return config.emulates_peers() ? can_be_emulated(nccl) : ranks > 1;
 }
 
 std::int64_t swept_settings(const RunConfig& config, int ranks) {

@@ -30,9 +30,6 @@ struct DeviceRules {
 /// support.
 void check_device_rules(const RunConfig& config);
 
-/// Returns whether a single process stands for all ranks, so that no library sends anything.
-[[nodiscard]] bool emulates_ranks(const RunConfig& config);
-
 /// Returns whether a setting of `nccl_sweep` can have an effect on this many ranks, and is
 /// measured.
 [[nodiscard]] bool can_be_swept(const RunConfig& config, const RunConfig::Nccl& nccl, int ranks);

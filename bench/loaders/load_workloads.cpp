@@ -272,7 +272,7 @@ const std::vector<ChoiceConfig>& strategies_of(const RunConfig& config,
 
 std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload& loaded) {
   std::vector<std::string> notes = loaded.cases.value_or(ProfileCases{}).notes;
-  for (const int ranks : config.job_ranks()) {
+  for (const int ranks : config.ranks) {
     if (!loaded.costs.all_reduce || loaded.profile.ranks.value_or(ranks) == ranks) continue;
     notes.push_back(fmt::format(
         "its costs are those of {}, so plans and predictions for {} are off: calibrate on as many",
@@ -390,11 +390,6 @@ LoadedWorkload workload_of_profile(Profile profile, const std::filesystem::path&
   loaded.profile = std::move(profile);
   loaded.profile.tensors = std::vector<ProfileTensor>();
   return loaded;
-}
-
-const StoredSet* LoadedWorkload::stored_set(int ranks, const ChoiceConfig& compressor) const {
-  const auto found = stored.find({ranks, label_of(compressor)});
-  return found == stored.end() ? nullptr : &found->second;
 }
 
 }  // namespace mergewise

@@ -25,6 +25,13 @@ struct StoredSet {
   std::vector<ReadyPlan> plans{};
 };
 
+struct StoredSetKey {
+  int ranks = 1;
+  NetworkName network{};
+  std::string compressor{};  ///< its label
+  friend auto operator<=>(const StoredSetKey&, const StoredSetKey&) = default;
+};
+
 struct LoadedWorkload {
   Workload workload;
   /// The collective costs of a workload that came from a profile. They replace a calibration.
@@ -39,19 +46,10 @@ struct LoadedWorkload {
   std::map<std::string, std::vector<ChoiceConfig>> strategies_by_compressor{};
   WorkloadConfig source{};  ///< what load_workload() was given; empty for any other workload
   std::vector<StrategyCommand> commands{};  ///< They join the strategies of every compressor.
-  /// The sets of a result that is repeated, by their ranks and their compressor's label. Nothing
-  /// else is measured then.
-  std::map<std::pair<int, std::string>, StoredSet> stored{};
+  /// The sets of a result that is repeated. Nothing else is measured then.
+  std::map<StoredSetKey, StoredSet> stored{};
   /// It has only the request, until the run has calibrated its link.
   std::optional<RatioFit> ratio{};
-  /// On named networks, each of them has its own job, and one rank has a job without any.
-  std::optional<JobNetwork> network{};
-
-  /// Returns null if there is no such set.
-  [[nodiscard]] const StoredSet* stored_set(int ranks, const ChoiceConfig& compressor) const;
-  [[nodiscard]] bool measures(int ranks, const ChoiceConfig& compressor) const {
-    return stored.empty() || stored_set(ranks, compressor) != nullptr;
-  }
 
   [[nodiscard]] std::vector<Bytes> tensor_bytes() const;
   [[nodiscard]] bool has_copy_costs() const {
@@ -62,13 +60,7 @@ struct LoadedWorkload {
 };
 
 [[nodiscard]] inline JobKey key_of(const LoadedWorkload& job, int ranks) {
-  JobKey key = job_key(job.workload.name, job.workload.batch, job.ratio, ranks);
-  if (job.network) {
-    key.cluster = job.network->cluster;
-    key.gbps = job.network->gbps;
-    key.latency_us = job.network->latency_us;
-  }
-  return key;
+  return job_key(job.workload.name, job.workload.batch, job.ratio, ranks);
 }
 
 /// Loads one workload. A built-in model gets its times from `accelerator`, which is an id or a

@@ -11,13 +11,13 @@ namespace mergewise {
 
 std::optional<CompressorCost> simulated_compressor_cost(const RunConfig& config,
                                                         const LoadedWorkload& loaded, int ranks,
-                                                        const ChoiceConfig& compressor) {
+                                                        const ChoiceConfig& compressor,
+                                                        const StoredSet* stored) {
   if (!config.compute.simulated_compressors || compressor.id == "none") return std::nullopt;
   if (const std::string& text = config.compute.compressor_costs; !text.empty()) {
     const auto own = compressor_costs_from(parse_text(text, "compressor_costs", kConfigLimits));
     if (own.contains(compressor.id)) return own.at(compressor.id);
   }
-  const StoredSet* const stored = loaded.stored_set(ranks, compressor);
   const auto& given = (stored != nullptr ? stored->profile : loaded.profile).compressors;
   // The `rounds` of int8 include a network, so they do not tell what the kernels take.
   if (const auto found = given.find(compressor.id); found != given.end() && !found->second.rounds)

@@ -6,6 +6,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/planning.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <vector>
@@ -17,6 +18,11 @@ struct StrategyCommand {
   std::string name;
   std::string command;
   Nanoseconds timeout_ns = 60e9;
+  std::vector<std::string> skipped_compressors{};  ///< the ids whose strategies it does not join
+
+  [[nodiscard]] bool runs_with(const std::string& compressor) const {
+    return !std::ranges::contains(skipped_compressors, compressor);
+  }
 };
 
 /// Parses each NAME=COMMAND. Throws InputError for a name that is invalid, repeated or built in.

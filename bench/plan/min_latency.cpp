@@ -21,4 +21,18 @@ MinLatencyLink with_min_latency(const RatioFit& asked, Profile profile, const Ra
           .slowed = SlowedLink{.waits = waits, .factor = raised.all_reduce_ns / own.all_reduce_ns}};
 }
 
+RatioFit predicted_fit(const RatioFit& asked, const Profile& profile, RatioRule rule,
+                       RealLayers layers) {
+  if (layers.keeps_batch && rule.min_backward_ns > 0)
+    rule.min_backward_ns = ratio_terms(profile).backward_ns;
+  RatioFit fit = fit_simulated_layers(asked, profile, rule);
+  if (!layers.link_follows_batch || changes_link_rate(fit)) return fit;
+  if (const auto rate = fit_link_rate(asked, profile, rule.min_backward_ns, rule)) {
+    fit = asked;
+    fit.slowed = rate;
+    fit.time_scale = rule.min_backward_ns / ratio_terms(profile).backward_ns;
+  }
+  return fit;
+}
+
 }  // namespace mergewise

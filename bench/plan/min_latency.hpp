@@ -25,4 +25,15 @@ struct MinLatencyLink {
   return fit.slowed && fit.slowed->waits.ns_per_byte != 0;
 }
 
+/// How a run brings real layers to their ratio.
+struct RealLayers {
+  bool keeps_batch = false;
+  bool link_follows_batch = false;
+};
+
+/// Returns the fit that a run is expected to find, where the profile's times stand in for its
+/// layers. A `time_scale` then stands for another batch.
+[[nodiscard]] RatioFit predicted_fit(const RatioFit& asked, const Profile& profile, RatioRule rule,
+                                     RealLayers layers);
+
 }  // namespace mergewise

@@ -107,7 +107,7 @@ json facts_of(const json& document) {
 json facts_of_result(const Result& result) {
   return facts_of({{"method", result.method},
                    {"config", *result.config},
-                   {"setup", *result.setup},
+                   {"setup", result.setup ? json(*result.setup) : json()},
                    {"environment", *result.environment}});
 }
 

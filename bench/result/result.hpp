@@ -9,6 +9,7 @@
 #include "bench/cost/fit.hpp"
 #include "bench/cost/profile.hpp"
 #include "bench/result/case_record.hpp"
+#include "bench/result/run_setup.hpp"
 #include "bench/result/verdict.hpp"
 
 #include <nlohmann/json_fwd.hpp>
@@ -80,7 +81,7 @@ struct Result {
   std::vector<Calibration> calibrations;
   std::vector<CaseRecord> cases;
   std::vector<std::string> order;  ///< the recorded random order in which blocks ran
-  JsonMember setup;  ///< what a resumed run must have in common with this one; else null
+  std::optional<RunSetup> setup;   ///< only of `mergewise run`
   /// The jobs whose batches were searched, also those without cases. A complete result has none.
   std::vector<FittedJob> fitted_jobs;
   /// It follows from `cases`, so it is decided anew after reading, by the rules of this build.

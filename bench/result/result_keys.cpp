@@ -548,6 +548,19 @@ void fields(auto& io, Is<Resumption> auto& resumption) {
   io("kept_cases", resumption.kept_cases);
 }
 
+void fields(auto& io, Is<RunSetup> auto& setup) {
+  io("ranks", setup.ranks, kOmit);
+  io("ranks_per_host", setup.ranks_per_host, kOmit);
+  io("machines", setup.machines, kOmit);
+  io("networks", setup.models, kOmit);
+  io("workloads", setup.workloads, kOmit);
+  io("strategy_commands", setup.strategy_commands, kOmit);
+  io("scripts", setup.scripts, kOmit);
+  io("plan_files", setup.plan_files, kOmit);
+  io("link_costs", setup.link_costs, kOmit);
+  io("repeats", setup.repeats, kOmit);
+}
+
 void fields(auto& io, Is<Result> auto& result) {
   io.derived("schema", std::string(kResultSchema));
   io("method", result.method);
@@ -601,6 +614,7 @@ Options options_from(const json& object) { return stored::decode<Options>(object
 
 void to_json(json& out, const GpuCompute& compute) { out = stored::encode(compute); }
 void from_json(const json& in, GpuCompute& compute) { compute = stored::decode<GpuCompute>(in); }
+void to_json(json& out, const RunSetup& setup) { out = stored::encode(setup); }
 void to_json(json& out, const Finding& finding) { out = stored::encode(finding); }
 void to_json(json& out, const LinkRate& link) { out = stored::encode(link); }
 void to_json(json& out, const Arrivals& arrivals) { out = stored::encode(arrivals); }

@@ -63,7 +63,7 @@ FinishedPart finished_part(const std::filesystem::path& file, const Result& resu
   };
   try {
     Result earlier = read_result(file);
-    if (earlier.setup->is_null())
+    if (!earlier.setup)
       throw reject("it has no `setup`, which `mergewise run` of this version writes", "");
     if (earlier.method != result.method) {
       throw reject(fmt::format("it was measured with `method` {}, and this release has {}",

@@ -36,7 +36,9 @@ std::string link_context(const RunSettings& settings, std::size_t hosts) {
                        counted(settings.config.most_running_ranks(), "rank"));
   if (!link) return hosts == 1 ? "real, within one host" : "real, between hosts";
   return fmt::format("emulated, {} us, {} Gbit/s{}", link->a_us, link->gbps,
-                     link->ranks > 0 ? ", for " + counted(link->ranks, "rank") : "");
+                     settings.config.emulates_peers()
+                         ? ", for " + counted(settings.config.ranks.front(), "rank")
+                         : "");
 }
 
 // Each job gets its batch and its rate later, so those are in its row.

@@ -55,13 +55,14 @@ std::string batch_part(const RunConfig& config, const LoadedWorkload& job) {
 std::string step_name(const RunSettings& settings, const CaseSet& single) {
   const LoadedWorkload& job = *single.job;
   const auto ratio = requested_ratio(job.ratio);
-  const auto& named = job.network;
+  const auto named =
+      single.shape.has_named_network() ? std::optional(single.shape.network()) : std::nullopt;
   const std::string network = named
                                   ? fmt::format("/network:{},{},{}", name_part(named->cluster, '_'),
                                                 named->gbps, named->latency_us.value_or(0))
                                   : "";
   // A single GPU on a config's `link` has always been named for its one rank.
-  const int ranks = named ? single.ranks : settings.config.running_ranks(single.ranks);
+  const int ranks = named ? single.ranks() : single.shape.running_ranks;
   return fmt::format("step/{}/{}/{}/{}{}{}/ranks:{}", model_part(job), strategy_part(single),
                      name_part(label_of(single.compressor), ','), batch_part(settings.config, job),
                      ratio ? fmt::format("/ratio:{}", *ratio) : "", network, ranks);

@@ -91,8 +91,7 @@ const PlannedSet& StepReplay::plan(std::size_t index) {
     return plans_.emplace(index, preparer_.plan_unmeasured(single)).first->second;
   const SetCosts& costs = load(single);
   PlannedSet planned = preparer_.plan(single, costs, replay_.value());
-  if (testbed_.control.rank() == 0 && testbed_.has_clock())
-    find_other_plans(planned, testbed_.settings.config.link);
+  if (testbed_.control.rank() == 0 && testbed_.has_clock()) find_other_plans(planned);
   return plans_.emplace(index, std::move(planned)).first->second;
 }
 
@@ -121,7 +120,10 @@ StepOutcome StepReplay::replay(std::size_t index, std::int64_t steps) {
   StepOutcome outcome{.record = records.cases(samples.benchmark, samples.clocks).at(0),
                       .is_fitted = is_fitted_anew(*planned.asked.job)};
   outcome.link_gbps = fitted_gbps(outcome.record, planned.costs.profile);
-  outcome.link_costs = digest_of_networks({planned.asked.job, 1});
+  for (const NamedNetwork& network : testbed_.settings.networks) {
+    if (network.name == planned.asked.shape.network())
+      outcome.link_costs = digest_of_networks({&network, 1}, 1);
+  }
   return outcome;
 }
 

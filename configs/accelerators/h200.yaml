@@ -11,7 +11,7 @@ flops_fraction: 0.35
 memory_bytes: 140GiB             # what programs can use of the nominal 141 GB
 memory_bytes_per_s: 4800e9
 bandwidth_fraction: 0.7
-host_per_tensor_ns: 220000       # as in a100.yaml
+host_per_tensor_ns: 110000       # measured beside one H200, with a Xeon at 2.1 GHz
 layer_overhead_ns: 30000
 node_gbps: 2966                  # NVLink: 18 links, for each of which NCCL assumes 20.6 GB/s
 compression_bandwidth_fraction: 0.88  # measured with our fp16 kernel

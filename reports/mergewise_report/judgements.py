@@ -14,6 +14,7 @@ DISTRUST = "Do not trust these times:"
 CAUSES = {
     "drift": "drifted during the measurement",
     "few_samples": "got fewer than 10 samples",
+    "host_bound": "measured the host instead of the GPU",
     "machine_bound": "measured this machine instead of the emulated link",
     "unstable": "did not settle during warm-up",
 }

@@ -4,10 +4,13 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/job_options.hpp"
 #include "bench/cli/options/model_options.hpp"
+#include "bench/cli/options/network_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
 #include "bench/core/add_if_new.hpp"
+#include "bench/cost/cluster.hpp"
+#include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/vocabulary.hpp"
@@ -17,15 +20,46 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
+#include <set>
 #include <utility>
 
 namespace mergewise {
 namespace {
 
-SimulateConfig on_described_hardware(const std::filesystem::path& file, const JobFlags& flags) {
+NamedNetworks networks_in(const JobFlags& flags) {
+  return {.clusters = flags.config.clusters,
+          .bandwidths_gbps = flags.config.bandwidths_gbps,
+          .latencies_us = flags.config.latencies_us};
+}
+
+// Flags that `run` has too change its job as they do there. The others describe a training's
+// hardware, on which the config's strategies are ranked. So do a network and its ranks together,
+// unless the config is itself about named networks.
+bool describes_training(const JobFlags& flags, const Node& root) {
+  if (!flags.describes_hardware()) return false;
+  const bool are_flags_of_run = flags.nodes.empty() && flags.hardware == HardwareConfig{} &&
+                                flags.config.measured == MeasuredSteps{} &&
+                                flags.model.accelerator.empty();
+  if (!root.is_map() || !simulates_link(root) || !are_flags_of_run) return true;
+  const bool has_named_networks = root.at("link").is_map() && !root.at("link").find("a_us");
+  return !has_named_networks && !flags.config.ranks.empty() &&
+         networks_in(flags) != NamedNetworks();
+}
+
+void use_flags_of_run(const JobFlags& flags, RunRequest& request) {
+  const std::vector<int>& ranks = flags.config.ranks;
+  if (std::set(ranks.begin(), ranks.end()).size() < ranks.size())
+    throw InputError("--ranks: a number is given twice, expected once");
+  if (ranks.size() == 1) request.flags.ranks = ranks.front();
+  if (ranks.size() > 1) request.flags.swept_ranks = ranks;
+  use_network_flags("", networks_in(flags), request);
+}
+
+SimulateConfig on_described_hardware(const Node& root, const std::filesystem::path& file,
+                                     const JobFlags& flags, const ConfigVocabulary& words) {
   constexpr std::size_t kLongestName = 100;
-  SimulateConfig config =
-      config_without_hardware(parse_file(file, kConfigLimits), file, simulation_vocabulary());
+  SimulateConfig config = config_without_hardware(root, file, words);
   const SimulateConfig described = hardware_of(flags);
   config.name = (config.name + "-" + described.name).substr(0, kLongestName);
   config.clusters = described.clusters;
@@ -34,10 +68,16 @@ SimulateConfig on_described_hardware(const std::filesystem::path& file, const Jo
   config.bandwidths_gbps = described.bandwidths_gbps;
   config.latencies_us = described.latencies_us;
   config.measured = described.measured;
-  // A named cluster brings its own GPU.
-  if (!described.accelerator_names.empty() || !described.clusters.empty()) {
+  const auto names_gpu = [](const std::string& id) {
+    return !load_cluster(id, clusters_directory()).accelerator.empty();
+  };
+  if (!described.accelerator_names.empty()) {
     config.accelerators = described.accelerators;
     config.accelerator_names = described.accelerator_names;
+  } else if (std::ranges::any_of(described.clusters, names_gpu)) {
+    // The config's first GPU remains for the other clusters.
+    config.accelerators.resize(1);
+    config.accelerator_names.clear();
   }
   config.flags = described.flags;
   config.flags.value().insert(JobInput::kBatch);
@@ -120,17 +160,21 @@ void prepare_for_ranking(std::vector<ChoiceConfig>& strategies, const Node& root
 
 SimulateConfig config_with_flags(const std::string& name, const JobFlags& flags,
                                  const StrategySelection& selection,
-                                 const std::vector<double>& ratios) {
+                                 const std::vector<double>& ratios,
+                                 std::vector<StrategyCommand>& commands) {
   note_split_numbers(flags);
   const FoundConfig found = find_config(name);
   print_notes(found.notes);
   const ConfigVocabulary words = simulation_vocabulary();
-  SimulateConfig config = flags.describes_hardware() ? on_described_hardware(found.file, flags)
-                                                     : load_simulate_config(found.file, words);
-  const Node root = config.root.value();
+  const ConfigVocabulary with_own = selection.with_own_names(words);
+  const Node root = parse_file(found.file, kConfigLimits);
+  SimulateConfig config = describes_training(flags, root)
+                              ? on_described_hardware(root, found.file, flags, with_own)
+                              : simulate_config_from(root, found.file, with_own,
+                                                     std::bind_front(use_flags_of_run, flags));
   std::vector<std::string> also_read;
   if (config.ranks_clusters || config.predicts_replay() || selection.narrows()) {
-    use_strategies_by_compressor(config, words);
+    use_strategies_by_compressor(config, with_own);
     also_read = {"strategies_by_compressor"};
   }
   if (!config.ranks_clusters && !found.is_shipped)
@@ -146,6 +190,8 @@ SimulateConfig config_with_flags(const std::string& name, const JobFlags& flags,
                     config.workloads.size()));
   }
   use_training_flags(flags, config);
+  commands = selection.listed_commands(config.compressors, config.strategies,
+                                       config.strategies_by_compressor);
   select_strategies(selection, words, config.strategies, config.strategies_by_compressor);
   if (config.ranks_clusters) {
     prepare_for_ranking(config.strategies, root);

@@ -4,6 +4,7 @@
 #include "bench/cli/options/strategy_flags.hpp"
 #include "bench/loaders/model_flags.hpp"
 #include "bench/loaders/planning.hpp"
+#include "bench/strategies/registry.hpp"
 
 #include <algorithm>
 
@@ -52,10 +53,34 @@ std::vector<std::string> StrategySelection::built_in_names() const {
   return built_in;
 }
 
+ConfigVocabulary StrategySelection::with_own_names(ConfigVocabulary vocabulary) const {
+  for (const StrategyCommand& command : commands) vocabulary.strategies.try_emplace(command.name);
+  return vocabulary;
+}
+
+std::vector<StrategyCommand> StrategySelection::listed_commands(
+    const std::vector<ChoiceConfig>& compressors, const std::vector<ChoiceConfig>& strategies,
+    const std::map<std::string, std::vector<ChoiceConfig>>& by_compressor) const {
+  std::vector<StrategyCommand> listed = commands;
+  for (StrategyCommand& command : listed) {
+    if (std::ranges::contains(strategy_ids(), command.name)) continue;
+    std::vector<std::string> unlisted;
+    for (const ChoiceConfig& compressor : compressors) {
+      const auto own = by_compressor.find(compressor.id);
+      const StrategyEntries& list = own == by_compressor.end() ? strategies : own->second;
+      if (!std::ranges::contains(list, command.name, &ChoiceConfig::id))
+        unlisted.push_back(compressor.id);
+    }
+    if (unlisted.size() < compressors.size()) command.skipped_compressors = std::move(unlisted);
+  }
+  return listed;
+}
+
 void select_strategies(const StrategySelection& selection, ConfigVocabulary vocabulary,
                        std::vector<ChoiceConfig>& strategies,
                        std::map<std::string, std::vector<ChoiceConfig>>& by_compressor) {
   if (selection.narrows()) {
+    drop_replaced_strategies(strategies, selection.commands);
     allow_listed(strategies, vocabulary);
     const StrategyEntries named = strategies_named(selection.built_in_names(), vocabulary);
     for (auto& [compressor, own] : by_compressor)

@@ -21,6 +21,13 @@ struct StrategySelection {
   [[nodiscard]] bool narrows() const { return !names.empty() || !caps.empty(); }
   /// Returns the names that are no command's.
   [[nodiscard]] std::vector<std::string> built_in_names() const;
+  /// Returns the vocabulary with which a config's lists of strategies may name the commands too.
+  [[nodiscard]] ConfigVocabulary with_own_names(ConfigVocabulary vocabulary) const;
+  /// Returns the commands. One that such a list names runs only with the compressors whose list
+  /// does, unless it replaces a built-in strategy.
+  [[nodiscard]] std::vector<StrategyCommand> listed_commands(
+      const std::vector<ChoiceConfig>& compressors, const std::vector<ChoiceConfig>& strategies,
+      const std::map<std::string, std::vector<ChoiceConfig>>& by_compressor) const;
 };
 
 /// Applies the flags to both lists of a config. A named strategy runs under every compressor. It

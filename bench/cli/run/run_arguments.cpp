@@ -3,8 +3,8 @@
 
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/machine_facts.hpp"
+#include "bench/cli/options/network_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
-#include "bench/cli/run/run_networks.hpp"
 #include "bench/cli/run/run_notes.hpp"
 #include "bench/cli/run/run_source.hpp"
 #include "bench/core/add_if_new.hpp"
@@ -90,8 +90,7 @@ std::string output_directory(const RunArguments& arguments, const RunSource& sou
 
 // A link that only stands in for a missing network or a second GPU suits a cluster too.
 bool asks_for_local_ranks(const RunArguments& arguments, const RunConfig& config) {
-  const bool needs_one_host =
-      config.link && !config.link->only_on_one_host && !config.link->only_on_one_gpu;
+  const bool needs_one_host = config.link && config.link->scope == LinkScope::kEverywhere;
   return arguments.dry_run || arguments.launches > 1 || needs_one_host || config.networks;
 }
 
@@ -112,7 +111,7 @@ std::vector<LoadedWorkload> loaded_workloads(const RunArguments& arguments, RunS
   auto workloads =
       source.stored ? std::move(source.stored->workloads) : load_workloads(source.request);
   for (LoadedWorkload& loaded : workloads) {
-    loaded.commands = arguments.own.parsed(source.request.deadline_ns);
+    loaded.commands = source.commands;
     if (!arguments.caps.empty() && loaded.workload.find_unused_parameters)
       sweep_with_unused_parameters(loaded);
     // A new version of a rule takes the place of the stored one.
@@ -159,27 +158,34 @@ void print_workload_notes(const RunConfig& config, const std::vector<LoadedWorkl
   }
 }
 
+RunSetup setup_of(const RunArguments& arguments, const RunSource& source,
+                  const RunSettings& settings) {
+  const StoredRun* const stored = source.stored ? &*source.stored : nullptr;
+  RunSetup setup{.strategy_commands = arguments.own.commands,
+                 .link_costs = stored != nullptr ? stored->link_costs
+                                                 : digest_of_networks(settings.networks,
+                                                                      settings.workloads.size()),
+                 .repeats = stored != nullptr ? stored->started : ""};
+  *setup.workloads = workload_sources(settings.config, stored);
+  *setup.scripts = script_digests(settings.workloads.front());
+  *setup.plan_files = plan_file_digests(settings.workloads.front());
+  for (const LoadedWorkload& loaded : settings.workloads)
+    setup.models->push_back(model_fingerprint(loaded.workload));
+  return setup;
+}
+
 SessionOptions session_options(const RunArguments& arguments, const RunSource& source,
-                               const RunConfig& config,
-                               const std::vector<LoadedWorkload>& workloads,
-                               const std::string& out) {
+                               const RunSettings& settings, const std::string& out) {
   const auto local = local_launch();
   SessionOptions options{local ? local->out.string() : out, arguments.format};
-  options.remedy_for_skipped = std::bind_front(remedy_for_skipped, config.device);
+  options.remedy_for_skipped = std::bind_front(remedy_for_skipped, settings.config.device);
   options.resume = arguments.resume;
   options.verbose = arguments.verbose;
   options.baseline = arguments.baseline;
   options.is_one_of_launches = arguments.launches > 1;
   if (local) options.first_result = local->first_result;
-  options.strategy_commands = arguments.own.commands;
-  if (source.stored) {
-    options.repeats = source.stored->started;
-    options.ranks_per_host = source.stored->ranks_per_host;
-  }
-  *options.workload_sources = workload_sources(config, source.stored ? &*source.stored : nullptr);
-  *options.digests = strategy_digests(workloads);
-  for (const auto& loaded : workloads)
-    options.model_fingerprints.push_back(model_fingerprint(loaded.workload));
+  options.setup = setup_of(arguments, source, settings);
+  if (source.stored) options.ranks_per_host = source.stored->ranks_per_host;
   return options;
 }
 
@@ -225,12 +231,11 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
         "--launches starts the ranks anew each time: leave it out under a launcher, and pool the "
         "runs with `mergewise rank`");
   }
-  SessionOptions options = session_options(arguments, source, config, workloads, out);
-  if (config.networks && !source.stored) workloads = on_named_networks(config, workloads);
-  const std::string costs =
-      source.stored ? source.stored->link_costs : digest_of_networks(workloads);
-  if (!costs.empty()) (*options.digests)["link_costs"] = costs;
-  return {{config, std::move(workloads)}, identity, ranks, network, options, source.owner};
+  auto networks = source.stored ? source.stored->networks : networks_for(config, workloads);
+  const RunSettings settings{
+      .config = config, .workloads = std::move(workloads), .networks = std::move(networks)};
+  return {settings,    identity, ranks, network, session_options(arguments, source, settings, out),
+          source.owner};
 }
 
 }  // namespace mergewise

@@ -54,7 +54,7 @@ ExitCode run_as_rank(const RunArguments& arguments, const ResolvedRun& run) {
   options.local_launch = become_rank();
   AdviceRequest request{.framework = arguments.framework};
   // A repetition takes no other compressor or cap.
-  if (options.repeats.empty()) request.command_with = own_command_with;
+  if (options.setup->repeats.empty()) request.command_with = own_command_with;
   options.advisor = run_advisor(request, run.owner);
   if (arguments.report && !options.is_one_of_launches) {
     options.afterwards = [&](const std::filesystem::path& result, const std::string& format) {

@@ -37,7 +37,7 @@ std::string missing_compressor_note(const RunConfig& config,
 }  // namespace
 
 std::vector<std::string> one_rank_notes(const RunRequest& request, const RunConfig& config) {
-  if (std::ranges::max(config.job_ranks()) > 1) return {};
+  if (std::ranges::max(config.ranks) > 1) return {};
   const bool takes_all =
       !request.ranks || request.ranks->is_all() || request.flags.device == DeviceKind::kCuda;
   return takes_all ? std::vector{one_rank_text(config.device)} : std::vector<std::string>();

@@ -4,9 +4,9 @@
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/link_option.hpp"
+#include "bench/cli/options/network_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
-#include "bench/cli/run/run_networks.hpp"
 
 #include <CLI/CLI.hpp>
 

@@ -3,10 +3,10 @@
 
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/device_option.hpp"
+#include "bench/cli/options/network_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
 #include "bench/cli/options/strategy_selection.hpp"
-#include "bench/cli/run/run_networks.hpp"
 #include "bench/config/choices.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
@@ -120,7 +120,8 @@ RunSource from_file(const RunArguments& arguments) {
   if (const auto result = as_result_file(found.file)) return from_result(arguments, *result);
   const Node root = parse_file(found.file, kConfigLimits);
   const auto compute = root.find("compute");
-  RunSource source{.request = run_request_from(root, found.file, vocabulary()),
+  RunSource source{.request = run_request_from(
+                       root, found.file, selection_of(arguments).with_own_names(vocabulary())),
                    .notes = found.notes};
   RunRequest& request = source.request;
   if (!arguments.device.empty()) request.flags.device = device_kind(arguments.device);
@@ -167,6 +168,9 @@ RunSource from_flags(const RunArguments& arguments) {
 void choose_strategies(const RunArguments& arguments, RunSource& source) {
   RunRequest& request = source.request;
   StrategySelection selection = selection_of(arguments);
+  selection.commands = arguments.own.parsed(request.deadline_ns);
+  source.commands = selection.listed_commands(request.compressors, request.strategies,
+                                              request.strategies_by_compressor);
   if (source.stored) selection.names.clear();  // They were added to the result's.
   if (selection.narrows()) request.all_strategies = names_all(selection.names);
   select_strategies(selection, vocabulary(), request.strategies, request.strategies_by_compressor);
@@ -193,11 +197,11 @@ void choose_limits(const RunArguments& arguments, RunRequest& request) {
 RunSource source_of(const RunArguments& arguments) {
   RunSource source = arguments.config.empty() ? from_flags(arguments) : from_file(arguments);
   RunRequest& request = source.request;
-  choose_strategies(arguments, source);
   choose_limits(arguments, request);
   if (!arguments.compressors.empty())
     request.compressors = parse_compressors(arguments.compressors, request.compressors);
   request.all_compressors = names_all(arguments.compressors);
+  choose_strategies(arguments, source);
   if (arguments.model.grad_dtype) request.grad_dtype = arguments.model.grad_dtype;
   if (!arguments.nvtx.empty()) request.nvtx = mode_from<RangeLevel>(arguments.nvtx, "NVTX level");
   check_case_count(request);

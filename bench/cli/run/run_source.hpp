@@ -14,6 +14,7 @@ struct RunSource {
   std::vector<std::string> notes{};
   std::optional<StoredRun> stored{};  ///< the result that is repeated
   JobOwner owner = JobOwner::kUser;
+  std::vector<StrategyCommand> commands{};  ///< the user's own strategies
 };
 
 /// Throws InputError.

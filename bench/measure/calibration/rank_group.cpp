@@ -38,25 +38,26 @@ Bytes largest_measured(const MeasuredCosts& measured) {
 
 }  // namespace
 
-HeldNetwork held_network(std::string name, double gbps, int ranks, const CollectiveCosts& costs) {
+// A slow link that a ratio speeds up stands for the slowed link of several GPUs, whose waits hold
+// the same SMs at every rate.
+HeldNetwork held_network(const JobShape& shape, const LinkWaits& waits) {
+  if (!shape.held) return {};
   const auto time = [](const std::optional<CollectiveCost>& cost) {
     return cost ? HeldNetwork::Time(cost->planning()) : HeldNetwork::Time();
   };
-  return {.name = std::move(name),
-          .ranks = ranks,
-          .gbps = gbps,
+  const RunConfig::Link& link = shape.held->link;
+  const RunConfig::Link slowed = with_waits(link, waits);
+  const CollectiveCosts costs =
+      shape.has_link() ? nominal_costs(slowed, shape.ranks) : shape.held->costs;
+  return {.name = shape.has_link()
+                      ? fmt::format("an emulated link of {} us and {} Gbit/s", link.a_us, link.gbps)
+                      : shape.network().title(),
+          .ranks = shape.ranks,
+          .gbps = std::min(link.gbps, slowed.gbps),
           .all_reduce = time(costs.all_reduce),
           .reduce_scatter = time(costs.reduce_scatter),
           .all_gather = time(costs.all_gather),
           .all_to_all = time(costs.all_to_all)};
-}
-
-// A slow link that a ratio speeds up stands for the slowed link of several GPUs, whose waits hold
-// the same SMs at every rate.
-HeldNetwork held_network(const RunConfig::Link& link, int ranks, const LinkWaits& waits) {
-  const RunConfig::Link slowed = with_waits(link, waits);
-  return held_network(fmt::format("an emulated link of {} us and {} Gbit/s", link.a_us, link.gbps),
-                      std::min(link.gbps, slowed.gbps), ranks, nominal_costs(slowed, ranks));
 }
 
 std::string unsupported_topology(const std::vector<ChoiceConfig>& compressors,

@@ -4,6 +4,7 @@
 
 #include "bench/cost/cluster.hpp"
 #include "bench/cost/wire.hpp"
+#include "bench/loaders/job_network.hpp"
 #include "bench/measure/calibration/calibrate.hpp"
 #include "bench/result/result.hpp"
 #include "bench/runtime/backend/backend.hpp"
@@ -46,12 +47,8 @@ struct RankGroup {
   }
 };
 
-/// Returns a network with these costs. `name` and `gbps` are as in HeldNetwork.
-[[nodiscard]] HeldNetwork held_network(std::string name, double gbps, int ranks,
-                                       const CollectiveCosts& costs);
-/// Returns a config's link among this many ranks, with the waits that a ratio adds to it.
-[[nodiscard]] HeldNetwork held_network(const RunConfig::Link& link, int ranks,
-                                       const LinkWaits& waits = {});
+/// Returns the times to which the job's collectives are held. Only a link takes `waits`.
+[[nodiscard]] HeldNetwork held_network(const JobShape& shape, const LinkWaits& waits = {});
 
 /// Returns why one of the compressors cannot run on ranks with these `places`, or "" if all can.
 [[nodiscard]] std::string unsupported_topology(const std::vector<ChoiceConfig>& compressors,

@@ -66,22 +66,19 @@ void use_cpu_times(Workload& workload, RatioRule& rule) {
 // Whether a strategy can be planned depends on which costs exist, and not on their values. So
 // nominal costs can stand in for those that a run calibrates. `job` becomes the job of the result.
 PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, LoadedWorkload& job) {
-  const auto& given = settings.config.link;
-  const auto link = given.value_or(RunConfig::Link{50, assumed_gbps(settings)});
+  const std::optional<HeldCosts> given = set.shape.held;
+  const auto link = given ? given->link : RunConfig::Link{50, assumed_gbps(settings)};
   set.job = &job;
   RatioRule rule = settings.config.ratio_rule;
   if (settings.real_compute && !settings.on_gpus()) use_cpu_times(job.workload, rule);
-  if (settings.real_compute && job.source.keeps_batch && rule.min_backward_ns > 0)
-    rule.min_backward_ns = job.workload.backward_ns();
-  const int ranks = set.ranks;
+  const int ranks = set.ranks();
   SetCosts costs = costs_of(settings, set, job.workload,
                             ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
   if (job.ratio && !set.stored()) {
-    RatioFit fit = fit_simulated_layers(*job.ratio, costs.profile, rule);
-    if (settings.link_follows_batch() && !changes_link_rate(fit)) {
-      if (const auto rate = fit_link_rate(fit, costs.profile, rule.min_backward_ns, rule))
-        fit.slowed = rate;
-    }
+    const RatioFit fit =
+        predicted_fit(*job.ratio, costs.profile, rule,
+                      {.keeps_batch = settings.real_compute && job.source.keeps_batch,
+                       .link_follows_batch = settings.link_follows_batch()});
     // A real network may be slower than the assumed one, and then reach the ratio.
     if (given || job.costs.all_reduce || ranks == 1) job.ratio->skipped = fit.skipped;
     job.ratio->slowed = fit.slowed;
@@ -143,7 +140,7 @@ DrySet dry_set(const RunSettings& settings, const CaseSet& asked) {
   LoadedWorkload job = *asked.job;
   const PlannedSet set = plan_without_calibrating(settings, asked, job);
   const TimeModel model(set.costs.profile);
-  const std::int64_t repeats = swept_settings(config, asked.ranks);
+  const std::int64_t repeats = swept_settings(config, asked.ranks());
   DrySet dry{asked};
   for (const PlannedStrategy& own : set.strategies) {
     dry.strategies.push_back(own.strategy);
@@ -251,7 +248,7 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
     if (!set.out_of_reach.empty()) {
       strategies = "(skipped)";
       const std::string line = fmt::format("Skipped:      {}, {}: {}\n", job.workload.name,
-                                           counted(set.asked.ranks, "rank"), set.out_of_reach);
+                                           counted(set.asked.ranks(), "rank"), set.out_of_reach);
       if (!skipped.ends_with(line)) skipped += line;
     } else if (!set.skipped.empty()) {
       strategies += " (skipped: " + strategies_text(set.skipped) + ")";
@@ -260,14 +257,15 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
         job.source.keeps_batch && settings.config.ratio_rule.min_backward_ns > 0;
     const bool chosen = job.ratio && job.ratio->by_batch && !keeps_batch;
     const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
-    const std::string network = job.network ? ", " + job.network->title() : "";
+    const std::string network =
+        set.asked.shape.has_named_network() ? ", " + set.asked.shape.network().title() : "";
     rows.push_back({job.workload.name + batch + requested_ratio_text(job.ratio) + network,
-                    label_of(set.asked.compressor), strategies, std::to_string(set.asked.ranks),
+                    label_of(set.asked.compressor), strategies, std::to_string(set.asked.ranks()),
                     std::to_string(set.cases), human_bytes(set.memory)});
   }
   const bool gpu = settings.on_gpus();
   const RunConfig& config = settings.config;
-  if (const int most = std::ranges::max(config.job_ranks()); most > config.most_running_ranks())
+  if (const int most = std::ranges::max(config.ranks); most > config.most_running_ranks())
     skipped +=
         fmt::format("Processes:    {}, for up to {} ranks\n", config.most_running_ranks(), most);
   return fmt::format(
@@ -288,14 +286,15 @@ nlohmann::json dry_run_json(const RunConfig& config, const DryRun& run) {
     const LoadedWorkload& job = *set.asked.job;
     groups.push_back({{"workload", job.workload.name},
                       {"batch", job.workload.batch},
-                      {"ranks", set.asked.ranks},
+                      {"ranks", set.asked.ranks()},
                       {"compressor", label_of(set.asked.compressor)},
                       {"strategies", set.strategies},
                       {"skipped", set.skipped},
                       {"cases", set.cases},
                       {"memory_bytes", set.memory}});
-    groups.back()["running_ranks"] = config.running_ranks(set.asked.ranks);
-    if (job.network) groups.back()["network"] = job.network->title();
+    groups.back()["running_ranks"] = set.asked.shape.running_ranks;
+    if (set.asked.shape.has_named_network())
+      groups.back()["network"] = set.asked.shape.network().title();
     if (!set.out_of_reach.empty()) groups.back()["reason"] = set.out_of_reach;
     if (job.ratio) groups.back()["requested_comm_ratio"] = job.ratio->requested;
   }

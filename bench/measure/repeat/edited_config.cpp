@@ -124,8 +124,9 @@ bool has_batch_and_ratio(const WorkloadConfig& entry, const LoadedWorkload& load
 
 bool has_cases(const StoredRun& run, const ChoiceConfig& compressor) {
   return std::ranges::any_of(run.workloads, [&](const LoadedWorkload& loaded) {
-    return std::ranges::any_of(
-        loaded.stored, [&](const auto& set) { return set.first.second == label_of(compressor); });
+    return std::ranges::any_of(loaded.stored, [&](const auto& set) {
+      return set.first.compressor == label_of(compressor);
+    });
   });
 }
 
@@ -133,27 +134,28 @@ void check_config_has_cases(const Result& result, const std::vector<std::size_t>
                             StoredRun& run) {
   const bool is_older = result.run_id.empty();
   const bool is_complete = result.complete;
-  const nlohmann::json setup = result.setup->is_null() ? nlohmann::json::object() : *result.setup;
+  const RunSetup setup = result.setup.value_or(RunSetup());
   check_strategies(run, is_older);
   // Older repetitions of an incomplete result kept the compressors that it never began.
   for (const ChoiceConfig& compressor : run.config.compressors) {
-    if (is_complete && !(is_older && setup.contains("repeats")) && !has_cases(run, compressor))
+    if (is_complete && !(is_older && !setup.repeats.empty()) && !has_cases(run, compressor))
       reject_edit("compressor", "'" + label_of(compressor) + "'");
   }
   const nlohmann::json& named = result.config->at("workloads");
   // Real GEMMs load the model that the config names, and compare its tensors with the stored ones.
   const bool checks_sources =
-      setup.contains("workloads") && run.config.compute.mode != ComputeMode::kGemm;
+      !setup.workloads->is_null() && run.config.compute.mode != ComputeMode::kGemm;
   for (std::size_t i = 0; i < entries.size(); ++i) {
     const WorkloadConfig& entry = run.config.workloads[entries[i]];
     const bool is_same_model =
-        checks_sources ? names_source(entry, setup["workloads"].at(entries[i]), run.config.source)
+        checks_sources ? names_source(entry, setup.workloads->at(entries[i]), run.config.source)
                        : resembles(entry, run.workloads[i].workload, is_older);
     if (!is_same_model || !has_batch_and_ratio(entry, run.workloads[i]))
       reject_edit("workload", named.at(entries[i]).dump());
   }
-  const std::size_t expected =
-      is_complete ? std::ranges::max(entries) + 1 : setup.value("networks", named).size();
+  const std::size_t expected = is_complete
+                                   ? std::ranges::max(entries) + 1
+                                   : (setup.models->is_null() ? named : *setup.models).size();
   if (named.size() > expected) reject_edit("workload", named.at(expected).dump());
 }
 

@@ -36,25 +36,16 @@ std::vector<ChoiceConfig> stored_choices(const json& list) {
   return choices;
 }
 
-// The config's reader would look for files that a repetition does not need, so it gets stand-ins
-// for the keys that can name one.
+// A repetition needs none of the files that the config names, so none is opened.
 RunConfig stored_config(const json& stored, const std::filesystem::path& file) {
-  json plain = stored;
-  plain["workloads"] = json::array({{{"model", "resnet50"}, {"batch", 1}}});
-  plain["strategies"] = "all";
-  plain.erase("strategies_by_compressor");
-  plain.at("compute").erase("accelerator");
-  const bool has_clusters = plain.contains("/link/clusters"_json_pointer);
-  if (has_clusters) plain["link"]["clusters"] = {"ethernet_10g"};
-  RunConfig config =
-      run_config_from(parse_text(plain.dump(), "its config", kConfigLimits), file, vocabulary());
-  stored.at("compute").at("accelerator").get_to(config.compute.accelerator);
-  if (has_clusters) stored.at("link").at("clusters").get_to(config.networks.value().clusters);
+  ConfigVocabulary words = vocabulary();
+  words.checks_hardware = false;
+  const Node root = parse_text(stored.dump(), "its config", kConfigLimits);
+  RunConfig config = resolve_config(run_settings_from(root, file, words), {}).config;
   config.strategies = stored_choices(stored.at("strategies"));
   const json pairs = stored.value("strategies_by_compressor", json::object());
   for (const auto& [id, list] : pairs.items())
     config.strategies_by_compressor[id] = stored_choices(list);
-  config.workloads.clear();
   for (const json& entry : stored.at("workloads"))
     config.workloads.push_back(stored_workload_entry(entry));
   return config;
@@ -91,8 +82,6 @@ LoadedWorkload stored_workload(const JobRecord& job, const Profile& profile,
   loaded.workload.name = job.model;
   loaded.workload.batch = job.batch;
   loaded.ratio = job.ratio_fit;
-  if (!job.cluster.empty())
-    loaded.network = {.cluster = job.cluster, .gbps = job.gbps, .latency_us = job.latency_us};
   loaded.workload.times_from = job.times_from;
   for (const TimesKind kind : {TimesKind::kModeled, TimesKind::kMeasured}) {
     if (job.times == name_of(kind)) loaded.workload.times = kind;
@@ -112,6 +101,15 @@ std::vector<std::size_t> config_entries(const std::vector<LoadedWorkload>& workl
   return entries;
 }
 
+void add_stored_network(const JobRecord& job, const NetworkName& name, const Profile& profile,
+                        std::vector<NamedNetwork>& networks) {
+  auto network = std::ranges::find(networks, name, &NamedNetwork::name);
+  if (network == networks.end()) network = networks.insert(network, {.name = name});
+  network->costs[job.ranks] = {profile.all_reduce, profile.all_gather, profile.reduce_scatter,
+                               profile.all_to_all};
+  if (job.one_node) network->gpus_per_node = std::max(network->gpus_per_node, job.ranks);
+}
+
 void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& run) {
   if (is_swept(record)) return;  // The config's sweep adds it again.
   if (record.set.compute && record.set.compute->pace)
@@ -119,10 +117,11 @@ void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& 
   const auto stored = result.profiles.find(record.set.profile);
   if (stored == result.profiles.end()) throw InputError(kCasesDoNotFit);
   const Profile& profile = stored->second;
-  // A workload without a ratio serves all numbers of ranks.
+  const JobRecord& job = record.job;
+  // A workload without a ratio serves all numbers of ranks, and all networks.
   auto loaded = std::ranges::find_if(run.workloads, [&](const LoadedWorkload& known) {
-    const int ranks = known.ratio ? known.stored.begin()->first.first : record.job.ranks;
-    return key_of(known, ranks) == key_of(record.job);
+    const int ranks = known.ratio ? known.stored.begin()->first.ranks : job.ranks;
+    return key_of(known, ranks) == job_key(job.model, job.batch, job.ratio_fit, job.ranks);
   });
   if (loaded == run.workloads.end())
     loaded = run.workloads.insert(loaded, stored_workload(record.job, profile, run.config.source));
@@ -131,19 +130,15 @@ void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& 
   const ChoiceConfig compressor = parse_compressor(label);
   if (std::ranges::count(loaded->cases->compressors, compressor) == 0)
     loaded->cases->compressors.push_back(compressor);
-  const auto [set, is_new] = loaded->stored.try_emplace({record.job.ranks, label_of(compressor)});
+  const NetworkName network{.cluster = job.cluster, .gbps = job.gbps, .latency_us = job.latency_us};
+  const auto [set, is_new] = loaded->stored.try_emplace({job.ranks, network, label_of(compressor)});
   if (is_new) set->second.profile = profile;
-  if (auto& network = loaded->network) {
-    network->costs[record.job.ranks] = {profile.all_reduce, profile.all_gather,
-                                        profile.reduce_scatter, profile.all_to_all};
-    if (record.job.one_node)
-      network->gpus_per_node = std::max(network->gpus_per_node, record.job.ranks);
-  }
+  if (!network.empty()) add_stored_network(job, network, profile, run.networks);
   if (!profile.all_reduce || profile.compressor != compressor.id ||
       profile.grad_dtype != run.config.grad_dtype ||
       !std::ranges::equal(profile.tensors, loaded->tensor_bytes(), {}, &ProfileTensor::bytes) ||
-      std::ranges::count(run.config.job_ranks(), record.job.ranks) == 0 ||
-      loaded->network.has_value() != (run.config.networks && record.job.ranks > 1) ||
+      std::ranges::count(run.config.ranks, record.job.ranks) == 0 ||
+      network.empty() == (run.config.networks && record.job.ranks > 1) ||
       (is_new && config_entries(run.workloads).back() >= run.config.workloads.size()))
     throw InputError(kCasesDoNotFit);
   set->second.plans.push_back(plan_to_repeat(record, set->second.profile));
@@ -224,12 +219,12 @@ StoredRun stored_run(const std::filesystem::path& file) {
     throw InputError("it is a simulation, expected the result of `mergewise run`");
   StoredRun run;
   run.config = stored_config(*result.config, file);
-  const json setup = result.setup->is_null() ? json::object() : *result.setup;
-  run.ranks = setup.value("ranks", std::ranges::max(run.config.ranks));
+  const RunSetup setup = result.setup.value_or(RunSetup());
+  run.ranks = setup.ranks > 0 ? setup.ranks : run.config.most_running_ranks();
   if (run.config.networks) run.config.processes = run.ranks;
-  run.ranks_per_host = setup.value("ranks_per_host", std::vector<int>());
-  run.started = setup.value("repeats", result.started);
-  run.link_costs = setup.value("link_costs", "");
+  run.ranks_per_host = setup.ranks_per_host;
+  run.started = setup.repeats.empty() ? result.started : setup.repeats;
+  run.link_costs = setup.link_costs;
   for (const CaseRecord& record : result.cases) add_stored_case(record, result, run);
   if (run.workloads.empty()) throw InputError("it has no cases: run its config instead");
   for (const LoadedWorkload& job : run.workloads) check_sped_up_link(run.config, job);
@@ -241,7 +236,7 @@ StoredRun stored_run(const std::filesystem::path& file) {
   // An incomplete run may never have begun some workloads and compressors. They are not measured
   // now either, so the new result must not name them.
   run.config.workloads.resize(std::ranges::max(entries) + 1);
-  for (const json& source : setup.value("workloads", json::array()))
+  for (const json& source : *setup.workloads)
     run.file_digests.push_back(source.value("digest", ""));
   run.file_digests.resize(run.config.workloads.size());
   std::erase_if(run.config.compressors,

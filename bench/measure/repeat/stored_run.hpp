@@ -13,6 +13,7 @@ namespace mergewise {
 struct StoredRun {
   RunConfig config;                       ///< The files that it names need not exist.
   std::vector<LoadedWorkload> workloads;  ///< with their stored sets, and no strategy to plan
+  std::vector<NamedNetwork> networks;     ///< with the costs of the stored profiles
   int ranks = 1;                          ///< how many were started
   std::vector<int> ranks_per_host;        ///< empty if the result does not record it
   std::string started;                    ///< of the run that made the plans

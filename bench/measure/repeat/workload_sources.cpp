@@ -68,17 +68,22 @@ nlohmann::json workload_sources(const RunConfig& config, const StoredRun* stored
   return sources;
 }
 
-nlohmann::json strategy_digests(const std::vector<LoadedWorkload>& workloads) {
+nlohmann::json script_digests(const LoadedWorkload& workload) {
   nlohmann::json digests;
-  for (const StrategyCommand& own : workloads.front().commands) {
+  for (const StrategyCommand& own : workload.commands) {
     if (const std::string digest = digests_of_scripts(own.command); !digest.empty())
-      digests["scripts"][own.name] = digest;
+      digests[own.name] = digest;
   }
-  if (const auto& cases = workloads.front().cases) {
+  return digests;
+}
+
+nlohmann::json plan_file_digests(const LoadedWorkload& workload) {
+  nlohmann::json digests;
+  if (const auto& cases = workload.cases) {
     for (const ChoiceConfig& strategy : cases->strategies) {
       const auto& options = strategy.options.values();
       if (options.contains("file") && options.contains("groups"))
-        digests["plan_files"][to_string(options.at("file"))] =
+        digests[to_string(options.at("file"))] =
             fmt::format("{:08x}", digest_of(to_string(options.at("groups"))));
     }
   }

@@ -26,8 +26,9 @@ namespace mergewise {
 [[nodiscard]] bool names_source(const WorkloadConfig& entry, const nlohmann::json& source,
                                 const std::filesystem::path& result);
 
-/// Returns the keys `scripts` and `plan_files` of a result's `setup`, which show whether the user's
-/// own strategies were edited. Returns null if there are none.
-[[nodiscard]] nlohmann::json strategy_digests(const std::vector<LoadedWorkload>& workloads);
+/// Return `scripts` and `plan_files` of a result's `setup`, which show whether the user's own
+/// strategies were edited, or null if there are none.
+[[nodiscard]] nlohmann::json script_digests(const LoadedWorkload& workload);
+[[nodiscard]] nlohmann::json plan_file_digests(const LoadedWorkload& workload);
 
 }  // namespace mergewise

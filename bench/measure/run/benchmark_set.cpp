@@ -88,7 +88,8 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.has_link = config.holds_collectives();
   settings.link = replay.link;
   // With one process, compute alone is the step of one rank, and so the base of the efficiency.
-  if (config.networks && config.most_running_ranks() == 1) settings.rounds_per_compute_alone = 1;
+  if (run.names_networks() && config.most_running_ranks() == 1)
+    settings.rounds_per_compute_alone = 1;
   return settings;
 }
 

@@ -51,10 +51,8 @@ Nanoseconds guess_step(const RunConfig& config, const CaseSet& set, Nanoseconds 
       modeled_ns > 0 ? workload.backward_ns() * (passes_ns / modeled_ns) : 0;
   const Nanoseconds step = config.accumulation * passes_ns;
   if (set.waits()) return step + set.job->ratio.value().requested * backward / 2;
-  const bool is_held = set.ranks > 1 && config.holds_collectives();
-  if (!is_held || set.compressor.id != "none") return step;
-  const CollectiveCosts costs =
-      config.link ? nominal_costs(*config.link, set.ranks) : *set.named_costs();
+  if (set.ranks() == 1 || !set.shape.held || set.compressor.id != "none") return step;
+  const CollectiveCosts& costs = set.shape.held->costs;
   if (!costs.all_reduce) return step;
   const Nanoseconds transfer = costs.all_reduce->planning()(set.job->total_bytes());
   return step + std::max(transfer / 2, transfer - backward);

@@ -41,8 +41,9 @@ void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept
   bucket_overheads_.clear();
   calibrate_group();
   const int ranks = testbed_.group().ranks;
-  const auto first_set = [this, ranks](const LoadedWorkload& job) {
-    return set_of(settings_.config, job, ranks, compressors_of(settings_.config, job).front());
+  const auto first_set = [this](const LoadedWorkload& job) {
+    return set_of(settings_.config, job, calibrated_shape(),
+                  compressors_of(settings_.config, job).front());
   };
   const RatioSite site{ranks,
                        [this, first_set](const LoadedWorkload& job, bool to_slow) {
@@ -57,8 +58,13 @@ void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept
                        settings_.link_follows_batch()};
   const RatioJobs& jobs = fitted_.emplace_back(settings_.workloads, site, kept);
   for (CaseSet& set : sets) {
-    if (set.ranks == ranks) set.job = &jobs.job_of(*set.job);
+    if (set.ranks() == ranks) set.job = &jobs.job_of(*set.job);
   }
+}
+
+// Only jobs with a ratio need it, which have no named network, and so one shape for their ranks.
+const JobShape& CalibratedCosts::calibrated_shape() const {
+  return *std::ranges::find(settings_.shapes, testbed_.group().ranks, &JobShape::ranks);
 }
 
 // One rank communicates nothing, but may compress.
@@ -71,11 +77,11 @@ void CalibratedCosts::calibrate_group() {
   }
   if (largest == 0) return;
   auto collectives = needed_collectives(settings_, group, largest);
-  if (config.networks) collectives.clear();
+  if (settings_.names_networks()) collectives.clear();
   all_reduce_bytes_ = collectives.empty() ? largest : collectives.front().largest;
   std::vector<ChoiceConfig> compressors = config.compressors;
   std::erase_if(compressors, [&](const ChoiceConfig& choice) {
-    const bool lacks_exchange = config.networks && group.topology(choice).hierarchical();
+    const bool lacks_exchange = settings_.names_networks() && group.topology(choice).hierarchical();
     return choice.id == "none" || lacks_exchange || !group.refusal(choice).empty();
   });
   const Nanoseconds time = budget_.calibration_share(collectives.size() + compressors.size());
@@ -115,8 +121,8 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
   const BatchResizer resizer(job);
   std::vector<GradientMemory> of_sets;
   for (const ChoiceConfig& compressor : compressors_of(settings_.config, job)) {
-    of_sets.push_back(gradient_memory(
-        settings_, set_of(settings_.config, job, testbed_.group().ranks, compressor)));
+    of_sets.push_back(
+        gradient_memory(settings_, set_of(settings_.config, job, calibrated_shape(), compressor)));
   }
   std::int64_t largest = largest_batch([&](std::int64_t batch) {
     try {
@@ -136,7 +142,7 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
       throw StoppedBySignal();
     const LoadedWorkload probe = resizer.at(batch);
     testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
-    const Replay replay = testbed_.make_replay({&probe, testbed_.group().ranks});
+    const Replay replay = testbed_.make_replay({&probe, calibrated_shape()});
     if (replay.replayer) replay.replayer->set_ranges({});
     const auto& times = time_layers(probe.workload, replay.replayer.get()).backward_ns;
     return from_rank0(control, std::accumulate(times.begin(), times.end(), 0.0));
@@ -155,8 +161,8 @@ SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
   }
   const RankGroup& group = testbed_.group();
   CollectiveCosts collectives = group.costs;
-  if (const auto& link = settings_.config.link; link && to_slow && collectives.all_reduce) {
-    const CollectiveCosts nominal = nominal_costs(*link, group.ranks);
+  if (set.shape.held && to_slow && collectives.all_reduce) {
+    const CollectiveCosts& nominal = set.shape.held->costs;
     const Bytes bytes = set.job->total_bytes();
     if (settings_.link_follows_batch() || collectives.all_reduce->planning()(bytes) >
                                               1.05 * nominal.all_reduce.value().planning()(bytes))
@@ -165,7 +171,7 @@ SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
   SetCosts costs = costs_of(settings_, set, layers, collectives, group.compressors);
   if (set.job->costs.all_reduce) return costs;
   costs.calibrations = group.calibrations;
-  if (settings_.config.networks) return costs;
+  if (settings_.names_networks()) return costs;
   costs.profile.has_idle_costs = settings_.real_compute;
   if (all_reduce_bytes_ < set.job->total_bytes())
     costs.profile.all_reduce_measured_bytes = all_reduce_bytes_;
@@ -199,7 +205,7 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
       job.total_bytes() > 0)
     profile.pack = profile.unpack = measure_copies(job.total_bytes());
   if (job.costs.all_reduce ||
-      from_rank0(testbed_.control, int{set.ranks > 1 && testbed_.has_clock()}) == 0)
+      from_rank0(testbed_.control, int{set.ranks() > 1 && testbed_.has_clock()}) == 0)
     return costs;
   const OverlapCosts overlap = measure_overlap(set, profile, replayer);
   profile.slowdown = overlap.slowdown;
@@ -247,14 +253,12 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   profile.bucket_overhead_ns = 0;
   Replay probe_replay;
   if (!real) {
-    const LoadedWorkload probe{.workload = overhead_probe(profile.grad_dtype),
-                               .costs = {},
-                               .ratio = set.job->ratio,
-                               .network = set.job->network};
+    const LoadedWorkload probe{
+        .workload = overhead_probe(profile.grad_dtype), .costs = {}, .ratio = set.job->ratio};
     profile.tensors = times_of(probe.workload).tensors;
     profile.forward_ns = 0;
     probe_replay =
-        testbed_.make_replay({&probe, set.ranks, set.compressor, set.spec, set.simulated_cost});
+        testbed_.make_replay({&probe, set.shape, set.compressor, set.spec, set.simulated_cost});
     replayer = probe_replay.replayer.get();
     if (replayer != nullptr) replayer->set_ranges({});
   } else if (replayer != nullptr) {

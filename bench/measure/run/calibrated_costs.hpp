@@ -30,6 +30,7 @@ class CalibratedCosts {
 
  private:
   void calibrate_group();
+  [[nodiscard]] const JobShape& calibrated_shape() const;
   [[nodiscard]] SetCosts before_waits(const CaseSet& set, bool to_slow);
   [[nodiscard]] BatchSearch batch_search(const LoadedWorkload& job);
   [[nodiscard]] const Replayer::LayerTimes& time_layers(const Workload& workload,

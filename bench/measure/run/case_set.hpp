@@ -20,7 +20,7 @@ namespace mergewise {
 struct CaseSet {
   /// It is not owned. Once a `comm_ratio` is fitted, it has the chosen layer times or batch.
   const LoadedWorkload* job = nullptr;
-  int ranks = 1;  ///< of the job, for which fewer processes may stand
+  JobShape shape{};
   ChoiceConfig compressor{"none", {}};
   CompressorSpec spec{};                           ///< with the run's seed
   std::optional<CompressorCost> simulated_cost{};  ///< what steps wait for instead of kernels
@@ -29,15 +29,15 @@ struct CaseSet {
   std::vector<StrategyCommand> commands{};
   StreamChoice streams{};
 
-  [[nodiscard]] const StoredSet* stored() const { return job->stored_set(ranks, compressor); }
+  [[nodiscard]] int ranks() const { return shape.ranks; }
+  /// Returns null unless it repeats a set of a result.
+  [[nodiscard]] const StoredSet* stored() const;
   [[nodiscard]] std::optional<LinkWaits> waits() const {
     return job->ratio && job->ratio->slowed ? std::optional(job->ratio->slowed->waits)
                                             : std::nullopt;
   }
-  /// Returns the costs of its named network, or null.
-  [[nodiscard]] const CollectiveCosts* named_costs() const {
-    return job->network ? &job->network->costs.at(ranks) : nullptr;
-  }
+  /// Returns the latency and the rate to which its collectives are held, with any waits.
+  [[nodiscard]] std::optional<RunConfig::Link> held_link() const;
   /// Returns why its named network cannot send this collective, or "".
   [[nodiscard]] std::string refusal(Collective collective) const;
   /// Returns why its named network cannot send the compressor's messages, or "".
@@ -55,20 +55,18 @@ struct CaseSet {
   [[nodiscard]] std::string ranks_title() const;
 };
 
-[[nodiscard]] CaseSet set_of(const RunConfig& config, const LoadedWorkload& job, int ranks,
-                             const ChoiceConfig& compressor);
-
-/// Returns the latency and the rate of an all-reduce on the set's named network, which it must
-/// have.
-[[nodiscard]] RunConfig::Link named_link(const CaseSet& set);
+[[nodiscard]] CaseSet set_of(const RunConfig& config, const LoadedWorkload& job,
+                             const JobShape& shape, const ChoiceConfig& compressor);
 
 /// Returns the sets in the order in which they are measured, without the `finished` ones. They
 /// point into `settings`.
 [[nodiscard]] std::vector<CaseSet> list_sets(const RunSettings& settings,
                                              const std::set<SetKey>& finished = {});
 
-/// Returns a digest of the costs of all jobs' named networks, or "" if they have none.
-[[nodiscard]] std::string digest_of_networks(std::span<const LoadedWorkload> workloads);
+/// Returns a digest of the costs of these networks in a run of so many workloads, or "" if there
+/// are none.
+[[nodiscard]] std::string digest_of_networks(std::span<const NamedNetwork> networks,
+                                             std::size_t workloads);
 
 /// Returns the keys of the sets that these records belong to, for list_sets().
 [[nodiscard]] std::set<SetKey> sets_of(const std::vector<CaseRecord>& records);

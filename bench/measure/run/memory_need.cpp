@@ -83,7 +83,7 @@ Bytes weights_memory(const RunConfig& config, const LoadedWorkload& loaded, Byte
 // latency that no backward pass can hide has that effect, and leaves the rules with a cap alone.
 Profile profile_with_largest_buckets(const RunSettings& settings, const CaseSet& set) {
   const LoadedWorkload& job = *set.job;
-  const int ranks = std::max(set.ranks, 2);
+  const int ranks = std::max(set.ranks(), 2);
   const RunConfig::Link any_link{.a_us = 50, .gbps = 10};
   Profile profile = costs_of(settings, set, job.workload, nominal_costs(any_link, ranks)).profile;
   const bool is_final = job.costs.all_reduce && !job.ratio && !settings.real_compute;
@@ -98,7 +98,7 @@ Bytes largest_bucket(const RunSettings& settings, const CaseSet& set) {
   const Bytes total = set.job->total_bytes();
   // The cost of overlap is calibrated with the job's real layers, and first with a single bucket.
   const bool calibrates_overlap =
-      settings.real_compute && !set.job->costs.all_reduce && set.ranks > 1;
+      settings.real_compute && !set.job->costs.all_reduce && set.ranks() > 1;
   // A command may print any plan.
   if (calibrates_overlap || !set.commands.empty()) return total;
   const TimeModel model(profile_with_largest_buckets(settings, set));
@@ -126,7 +126,7 @@ Bytes largest_bucket(const RunSettings& settings, const CaseSet& set) {
 
 GradientMemory one_setting_memory(const RunSettings& settings, const CaseSet& set) {
   const LoadedWorkload& loaded = *set.job;
-  const int ranks = settings.config.running_ranks(set.ranks);
+  const int ranks = settings.config.running_ranks(set.ranks());
   const WireFormat wire(set.spec, size_of(settings.config.grad_dtype));
   const Bytes total = loaded.total_bytes();
   // Under NCCL, every tensor may be a bucket that is padded to equal shards.
@@ -174,7 +174,7 @@ GradientMemory gradient_memory(const RunSettings& settings, const CaseSet& set) 
   const Bytes fusion = settings.copies_buckets ? loaded.total_bytes() : 0;
   memory.replay += fusion;
   // The copies are calibrated between two more buffers, before a sweep has its own.
-  memory.replay = std::max(swept_settings(settings.config, set.ranks) * memory.replay,
+  memory.replay = std::max(swept_settings(settings.config, set.ranks()) * memory.replay,
                            memory.replay + (loaded.has_copy_costs() ? 0 : 2 * fusion));
   return memory;
 }

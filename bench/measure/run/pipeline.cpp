@@ -28,7 +28,7 @@ void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& write
         !training_fits(job, compute->precision, testbed.settings.config.accumulation,
                        so_far.environment->at("gpu").at("memory_bytes"));
   }
-  if (testbed.has_clock()) find_other_plans(set, testbed.settings.config.link);
+  if (testbed.has_clock()) find_other_plans(set);
   for (PlannedStrategy& strategy : set.strategies) {
     strategy.error = compression_error(set.asked.spec, strategy.planned.plan,
                                        set.costs.profile.tensors, set.costs.profile.grad_dtype);
@@ -141,7 +141,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
   auto set = sets.begin();
   for (; set != sets.end(); ++set) {
     if (options.before_set) options.before_set(open_cases(set), set->title());
-    const int running_ranks = config.running_ranks(set->ranks);
+    const int running_ranks = set->shape.running_ranks;
     const bool new_ranks = running_ranks != testbed.ranks();
     if (!starts(new_ranks)) break;
     if (new_ranks) {
@@ -164,7 +164,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
     options.after_set();
   }
   // The advice for a job must know which of its compressors are missing.
-  for (; set != sets.end() && set->job == set[-1].job && set->ranks == set[-1].ranks; ++set)
+  for (; set != sets.end() && set->key().first == set[-1].key().first; ++set)
     record_unmeasured(*set, testbed, preparer, writer);
   BudgetShortfall shortfall = budget.shortfall();
   shortfall.unstarted_cases += open_cases(set);

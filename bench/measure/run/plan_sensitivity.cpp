@@ -52,8 +52,7 @@ Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::* e
 
 // A busy machine adds to every calibrated point, which no confidence interval shows. An idle one
 // would measure the link's own costs.
-Profile on_nominal_link(Profile profile, const RunConfig::Link& link) {
-  const CollectiveCosts nominal = nominal_costs(link, profile.ranks.value_or(1));
+Profile on_nominal_link(Profile profile, const CollectiveCosts& nominal) {
   profile.queueing_ns = std::max(profile.queueing_ns, 0.0);
   if (profile.all_reduce) profile.all_reduce = nominal.all_reduce;
   if (profile.all_gather) profile.all_gather = nominal.all_gather;
@@ -89,13 +88,15 @@ void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
 
 }  // namespace
 
-void find_other_plans(PlannedSet& set, const std::optional<RunConfig::Link>& link) {
-  // A slowed emulated link has a rate that we chose.
-  if (set.costs.calibrations.empty() || (link && set.asked.waits())) return;
-  if (set.asked.job->network) return;
+void find_other_plans(PlannedSet& set) {
+  // A named network's costs are exact, and a slowed emulated link has a rate that we chose.
+  const JobShape& shape = set.asked.shape;
+  if (set.costs.calibrations.empty() || shape.has_named_network() ||
+      (shape.held && set.asked.waits()))
+    return;
   plan_again(set, at_interval_end(set, &CalibrationPoint::low_ns), "low");
   plan_again(set, at_interval_end(set, &CalibrationPoint::high_ns), "high");
-  if (link) plan_again(set, on_nominal_link(set.costs.profile, *link), "link");
+  if (shape.held) plan_again(set, on_nominal_link(set.costs.profile, shape.held->costs), "link");
 }
 
 }  // namespace mergewise

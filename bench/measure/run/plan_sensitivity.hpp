@@ -10,6 +10,6 @@ namespace mergewise {
 /// Plans each strategy again with the costs at both ends of the calibrations' confidence intervals,
 /// and with the nominal costs of an emulated link. Sets `other_plan` where that changes the plan.
 /// Costs without a calibration stay as they are, and so do plans that were given or measured.
-void find_other_plans(PlannedSet& set, const std::optional<RunConfig::Link>& link);
+void find_other_plans(PlannedSet& set);
 
 }  // namespace mergewise

@@ -156,7 +156,7 @@ std::optional<CompressionRecord> compression_of(const SetRecords& of,
   record.options = stored_options(record.id, set.compressor.options);
   record.dense_bytes = model.bytes(0, model.tensor_count());
   const bool in_rounds = set.spec.bits != 0;
-  const int ranks = set.ranks;
+  const int ranks = set.ranks();
   const std::size_t kept =
       in_rounds ? 0 : make_host_compressor(set.spec)->state_floats() * sizeof(float);
   record.memory_bytes =
@@ -203,8 +203,8 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
                             .times = costs.times,
                             .times_from = costs.times_from,
                             .ratio_fit = set.job->ratio,
-                            .ranks = set.ranks,
-                            .running_ranks = of.settings.config.running_ranks(set.ranks),
+                            .ranks = set.ranks(),
+                            .running_ranks = set.shape.running_ranks,
                             .accumulation = of.settings.config.accumulation},
                     .set = {.compressor = label_of(set.compressor),
                             .profile = of.profile_key(),
@@ -220,11 +220,11 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
                                   .within_optimal = strategy.within_optimal,
                                   .bound_ns = strategy.planned.bound_ns},
                     .timed = {.communicator = of.site.communicator}};
-  if (const auto& network = set.job->network) {
-    record.job.cluster = network->cluster;
-    record.job.gbps = network->gbps;
-    record.job.latency_us = network->latency_us;
-    record.job.one_node = set.ranks <= network->gpus_per_node;
+  if (const auto& held = set.shape.held) {
+    record.job.cluster = held->name.cluster;
+    record.job.gbps = held->name.gbps;
+    record.job.latency_us = held->name.latency_us;
+    record.job.one_node = held->one_node;
   }
   if (costs.too_large_to_train) record.outcome.flags.add(Flag::kTooLargeToTrain);
   record.set_plan(strategy.planned.plan);
@@ -253,7 +253,7 @@ CaseRecord skipped_record(const SetRecords& of, const SkippedStrategy& left_out)
 double uncompressed_bytes_sent(const SetRecords& of, const MergePlan& plan) {
   Profile profile = of.set.costs.profile;
   // A profile with given costs need not name its ranks.
-  profile.ranks = of.set.asked.ranks;
+  profile.ranks = of.set.asked.ranks();
   return ring_bytes(messages_of(TimeModel(profile), plan));
 }
 
@@ -289,7 +289,8 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
                            : measured.stamps;
   if (!stamps.empty() && !sends_nothing(record.outcome.flags)) {
     record.recorded.collectives_ns = collectives_time(stamps);
-    if (of.set.asked.waits() && !config.link) record.recorded.slowed_by_ns = slowed_time(stamps);
+    if (of.set.asked.waits() && !of.set.asked.shape.held)
+      record.recorded.slowed_by_ns = slowed_time(stamps);
   }
   record.recorded.graph_times = measured.launches;
   record.recorded.enqueue_ns = measured.enqueue_ns;
@@ -298,11 +299,9 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
     record.recorded.device_records->tax_ns.reset();
   record.recorded.compute_slowdown_ns =
       compute_slowdown(of.settings, record, benchmark.compute_balances);
-  if (const CaseSet& set = of.set.asked; config.link || set.job->network) {
-    const RunConfig::Link link =
-        config.link ? with_waits(*config.link, set.waits().value_or(LinkWaits{})) : named_link(set);
-    record.timed.link = LinkRecord{link.a_us,
-                                   link.gbps,
+  if (const auto link = of.set.asked.held_link()) {
+    record.timed.link = LinkRecord{link->a_us,
+                                   link->gbps,
                                    record.job.ranks,
                                    measured.link.collectives,
                                    measured.link.overran,
@@ -341,8 +340,8 @@ void add_slow_hosts(std::vector<CaseRecord>& records, const Site& site,
 std::string SetRecords::profile_key() const {
   const LoadedWorkload& job = *set.asked.job;
   std::string key =
-      fmt::format("{}/batch {}/{} ranks", job.workload.name, job.workload.batch, set.asked.ranks);
-  if (job.network) key += "/" + job.network->title();
+      fmt::format("{}/batch {}/{} ranks", job.workload.name, job.workload.batch, set.asked.ranks());
+  if (set.asked.shape.has_named_network()) key += "/" + set.asked.shape.network().title();
   if (job.ratio) key += fmt::format("/ratio {}", job.ratio->requested);
   return set.asked.compressor.id == "none" ? key : key + "/" + label_of(set.asked.compressor);
 }
@@ -370,15 +369,8 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
 
 std::vector<TraceCase> SetRecords::traces(const BenchmarkResult& benchmark) const {
   const Workload& workload = set.asked.job->workload;
-  const auto namesakes =
-      std::ranges::count_if(settings.workloads,
-                            [&](const auto& other) {
-                              const bool is_same_on_networks =
-                                  settings.config.networks &&
-                                  other.workload.batch == workload.batch;
-                              return other.workload.name == workload.name && !is_same_on_networks;
-                            }) +
-      (settings.config.networks ? 1 : 0);
+  const auto namesakes = std::ranges::count_if(
+      settings.workloads, [&](const auto& other) { return other.workload.name == workload.name; });
   const std::string batch = namesakes > 1 ? fmt::format(", batch {}", workload.batch) : "";
   const auto untimed = why_untimed(site.flags);
   const std::vector<std::string> labels = set.labels();

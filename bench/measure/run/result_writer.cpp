@@ -152,9 +152,9 @@ void ResultWriter::set_config(nlohmann::json config) {
   *result_.config = std::move(config);
 }
 
-void ResultWriter::set_setup(nlohmann::json setup) {
+void ResultWriter::set_setup(RunSetup setup) {
   const std::scoped_lock lock(mutex_);
-  *result_.setup = std::move(setup);
+  result_.setup = std::move(setup);
 }
 
 void ResultWriter::set_environment(nlohmann::json environment) {

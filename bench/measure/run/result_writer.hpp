@@ -26,7 +26,7 @@ class ResultWriter {
   /// result.json. Throws InputError if that run cannot be resumed. `set_order` has the keys of all
   /// sets, so that one which is measured again returns to its place.
   void resume(std::vector<SetKey> set_order);
-  void set_setup(nlohmann::json setup);
+  void set_setup(RunSetup setup);
   void set_config(nlohmann::json config);
   /// Replaces the environment of this start with a more complete record.
   void set_environment(nlohmann::json environment);

@@ -10,15 +10,19 @@
 
 namespace mergewise {
 
-/// It is the same on all ranks. Give only the first two members, from which the others follow.
+/// It is the same on all ranks. Give only the first three members, from which the others follow.
 struct RunSettings {
   const RunConfig config;
   const std::vector<LoadedWorkload> workloads{};
+  const std::vector<NamedNetwork> networks{};  ///< those that the config names
+  const std::vector<JobShape> shapes = job_shapes(config, networks);
   const DeviceKind device = config.device;
   const bool real_compute = config.compute.mode == ComputeMode::kGemm;
   const bool copies_buckets = config.buffers == BufferMode::kCopy;
 
   [[nodiscard]] bool on_gpus() const { return device == DeviceKind::kCuda; }
+  /// Named networks have known costs, so no collective is calibrated.
+  [[nodiscard]] bool names_networks() const { return config.networks.has_value(); }
   [[nodiscard]] bool link_follows_batch() const {
     return on_gpus() && real_compute && config.link && config.link->follows_batch;
   }

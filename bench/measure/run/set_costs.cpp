@@ -14,9 +14,10 @@ SetCosts costs_of(const RunSettings& settings, const CaseSet& set, const Workloa
                   const std::map<std::string, CompressorCost>& compressors) {
   const LoadedWorkload& job = *set.job;
   const bool own = job.costs.all_reduce.has_value();
-  const CollectiveCosts* const named = set.named_costs();
-  const CollectiveCosts& given = named != nullptr ? *named : job.costs;
-  Profile profile = make_profile(layers, set.ranks, own || named != nullptr ? given : collectives);
+  const CollectiveCosts& of_network =
+      set.shape.has_named_network() ? set.shape.held.value().costs : collectives;
+  Profile profile = make_profile(layers, set.ranks(),
+                                 own && !set.shape.has_named_network() ? job.costs : of_network);
   profile.accumulation = settings.config.accumulation;
   profile.pack = job.profile.pack;
   profile.unpack = job.profile.unpack;

@@ -57,7 +57,7 @@ std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const Case
 void check_stored_costs(const SetRecords& of, std::span<CaseRecord> records) {
   if (!of.set.costs.calibrations.empty() || records.empty()) return;
   // The times of a named network hold by definition, unless a case is machine_bound.
-  const bool is_named = of.settings.config.networks.has_value();
+  const bool is_named = of.settings.names_networks();
   const bool has_ratio = records.front().set.comm_ratio.has_value();
   std::optional<double> factor = is_named ? std::optional(1.0) : std::nullopt;
   if (has_ratio && !is_named) factor = factor_of_ratio(of, records);

@@ -54,13 +54,6 @@ std::map<Collective, std::string> refused_collectives(ControlPlane& control,
   return refused;
 }
 
-HeldNetwork network_of(const RunConfig& config, const CaseSet& set) {
-  if (config.link) return held_network(*config.link, set.ranks, set.waits().value_or(LinkWaits{}));
-  if (!set.job->network) return {};
-  return held_network(set.job->network->title(), named_link(set).gbps, set.ranks,
-                      *set.named_costs());
-}
-
 }  // namespace
 
 Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions network, Backend& own)
@@ -74,11 +67,11 @@ Testbed::Testbed(const RunSettings& run, ControlPlane& all, NetworkOptions netwo
 
 void Testbed::check_memory() {
   const std::vector<CaseSet> sets = list_sets(settings);
-  for (const int of_job : settings.config.job_ranks()) {
+  for (const int of_job : settings.config.ranks) {
     const int ranks = settings.config.running_ranks(of_job);
     control.choose(ranks);
     for (const CaseSet& set : sets) {
-      if (set.ranks != of_job) continue;
+      if (set.ranks() != of_job) continue;
       try {
         check_memory(gradient_memory(settings, set), least_layers(settings, *set.job), ranks);
       } catch (const BackendError& error) {
@@ -100,10 +93,12 @@ void Testbed::connect(int ranks, Nanoseconds time_ns) {
   const RunConfig& config = settings.config;
   control.choose(ranks);
   announce(fmt::format("connecting {}", counted(ranks, "rank")));
-  const int calibrated_ranks = config.link && config.link->ranks > 0 ? config.link->ranks : ranks;
+  // A link has the same costs in all sets of these ranks, whereas each set brings its named
+  // network.
+  const JobShape& shape = *std::ranges::find(settings.shapes, ranks, &JobShape::running_ranks);
+  const int calibrated_ranks = shape.has_link() ? shape.ranks : ranks;
   std::optional<HeldNetwork> held;
-  if (config.link) held = held_network(*config.link, calibrated_ranks);
-  if (config.networks) held.emplace();  // Each set brings its own.
+  if (config.holds_collectives()) held = shape.has_link() ? held_network(shape) : HeldNetwork();
   const auto connection = [&](const RunConfig::Nccl& nccl) {
     backend.set_nccl_options(nccl);
     return backend.connect(control, ranks, network_, held);
@@ -145,8 +140,8 @@ bool Testbed::has_clock() const { return !why_untimed(site_.flags); }
 
 Site Testbed::site_of(const CaseSet& set, const Profile& profile) {
   Site site = site_;
-  if (settings.config.link || set.job->network) site.flags.add(Flag::kLinkEmulated);
-  if (set.ranks == 1) site.flags.add(Flag::kOneRank);
+  if (set.shape.held) site.flags.add(Flag::kLinkEmulated);
+  if (set.ranks() == 1) site.flags.add(Flag::kOneRank);
   site.topology = group().topology(set.compressor);
   if (const Communicator* const communicator = group().communicator()) {
     site.communicator = communicator->description();
@@ -176,7 +171,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
                             const Connection& connection, const RunConfig::Nccl& nccl) {
   Replay replay{.compute = std::move(compute), .link = connection.link.get()};
   if (connection.link) {
-    connection.link->hold_to(network_of(settings.config, set));
+    connection.link->hold_to(held_network(set.shape, set.waits().value_or(LinkWaits{})));
   } else if (set.waits()) {
     backend.set_nccl_options(nccl);
     replay.slowed = backend.slow_down(*connection.network, *set.waits());
@@ -210,7 +205,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
 
 std::vector<Replay> Testbed::add_swept_cases(PlannedSet& set, const Replay& replay) {
   const RunConfig& config = settings.config;
-  const char* const reason = emulates_ranks(config)
+  const char* const reason = config.emulates_peers()
                                  ? "not used because NCCL sends nothing over an emulated link"
                                  : "not used because one rank sends nothing: add a 'link'";
   const std::vector<PlannedStrategy> unswept = set.strategies;

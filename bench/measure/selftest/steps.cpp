@@ -326,7 +326,8 @@ Outcome Steps::replay() {
     config["workloads"] = {{{"file", scratch_.path() / "model.yaml"}}};
     write_file(scratch_.path() / "model.yaml", kSimulatedModel);
   } else {
-    config["compute"] = {{"mode", "gemm"}, {"precision", "mixed"}, {"priority", "equal"}};
+    config["compute"] = {
+        {"mode", "gemm"}, {"precision", "mixed"}, {"priority", "equal"}, {"host", "none"}};
     config["workloads"].push_back(real ? json{{"model", "resnet18"}, {"batch", 32}}
                                        : json{{"file", configs_directory() / "models/tiny.yaml"}});
     if (gpus() == 1) config["link"] = {{"a_us", 20}, {"gbps", 100}, {"ranks", 8}};

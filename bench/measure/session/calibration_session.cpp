@@ -136,7 +136,8 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   group_.ranks = control_.size();
   record_.hosts = control_.hosts();
   std::optional<HeldNetwork> held;
-  if (request_.link) held = held_network(*request_.link, group_.ranks);
+  if (request_.link)
+    held = held_network({.ranks = group_.ranks, .held = HeldCosts{.link = *request_.link}});
   group_.connection = backend_.connect(control_, group_.ranks, network, held);
   record_.communicator = group_.communicator()->description();
   *record_.environment = environment_of(backend_);  // NCCL has chosen its network by now.

@@ -26,8 +26,8 @@ void RankSession::connect() {
                                    [this](const RankFailure& failure) { shutdown_.fail(failure); });
   shutdown_.remove_rendezvous_dir(address_.rendezvous);
   const RunConfig& asked = asked_.config;
-  settings_.emplace(
-      RunSettings{control_->single_host() ? asked : on_several_hosts(asked), asked_.workloads});
+  settings_.emplace(RunSettings{control_->single_host() ? asked : on_several_hosts(asked),
+                                asked_.workloads, asked_.networks});
 }
 
 void RankSession::guarded(const std::function<void()>& work) {

@@ -16,14 +16,10 @@ namespace mergewise {
 void record_setup(ControlPlane& control, const Backend& backend, const SessionOptions& options,
                   ResultWriter* writer) {
   const PlacedRanks placed(control, Placement::kPacked);
-  nlohmann::json setup{{"ranks", control.size()},
-                       {"ranks_per_host", ranks_per_host(placed.chosen_places())},
-                       {"networks", options.model_fingerprints},
-                       {"machines", gather_machines(control, environment_of(backend))}};
-  if (!options.strategy_commands.empty()) setup["strategy_commands"] = options.strategy_commands;
-  if (!options.workload_sources->is_null()) setup["workloads"] = *options.workload_sources;
-  if (!options.digests->is_null()) setup.update(*options.digests);
-  if (!options.repeats.empty()) setup["repeats"] = options.repeats;
+  RunSetup setup = options.setup.value();
+  setup.ranks = control.size();
+  setup.ranks_per_host = ranks_per_host(placed.chosen_places());
+  *setup.machines = gather_machines(control, environment_of(backend));
   if (writer != nullptr) writer->set_setup(setup);
 }
 

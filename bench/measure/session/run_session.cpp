@@ -143,7 +143,7 @@ ResumeState start_or_resume(const RunSettings& settings, ControlPlane& control, 
           fmt::join(layout, " + "));
   }
   if (!state.error.empty()) return state;
-  if (!options.model_fingerprints.empty()) record_setup(control, backend, options, writer);
+  if (options.setup) record_setup(control, backend, options, writer);
   return options.resume ? resume(settings, control, writer) : state;
 }
 
@@ -188,7 +188,7 @@ ExitCode run_session(const RunSettings& asked, const RankIdentity& identity,
     if (!resumed.finished.empty()) after_set();
   });
   if (!resumed.error.empty()) return session.refuse(resumed.error);
-  const bool is_resumable = !options.model_fingerprints.empty();
+  const bool is_resumable = options.setup.has_value();
   const auto before_set = [&](std::size_t open_cases, const std::string& title) {
     if (!is_resumable) return;
     session.shutdown().keep_remedy(

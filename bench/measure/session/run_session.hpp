@@ -9,6 +9,7 @@
 
 #include <filesystem>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,21 +29,17 @@ struct SessionOptions {
   /// `format`.
   std::function<void(const std::filesystem::path&, const std::string&)> afterwards{};
   bool resume = false;  ///< Skips the finished case sets of the result in `out`.
-  /// A fingerprint of each workload, which shows whether it changed. A result without them cannot
-  /// be resumed.
-  std::vector<std::string> model_fingerprints{};
+  /// What is known before the ranks start, which add the rest. A result without it cannot be
+  /// resumed.
+  std::optional<RunSetup> setup{};
   Advisor advisor{};
   /// Says what to do if every job was skipped.
   std::function<std::string(const std::vector<CaseRecord>&)> remedy_for_skipped{};
-  std::vector<std::string> strategy_commands{};  ///< as they were typed, only for the record
-  std::string repeats{};                 ///< when the run began whose plans are repeated, or ""
-  std::vector<int> ranks_per_host{};     ///< what that run had, if it is known
+  std::vector<int> ranks_per_host{};     ///< of the run that is repeated, if it is known
   std::filesystem::path first_result{};  ///< of the first launch, if this is a later one
-  JsonMember workload_sources{};         ///< the result's `setup.workloads`; null leaves it out
-  JsonMember digests{};             ///< `scripts`, `plan_files` and `link_costs` of its `setup`
-  bool is_one_of_launches = false;  ///< Standard output then gets only the pooled table.
-  bool verbose = false;             ///< The table has its long form.
-  std::string baseline{};           ///< a further strategy to print the changes against, or ""
+  bool is_one_of_launches = false;       ///< Standard output then gets only the pooled table.
+  bool verbose = false;                  ///< The table has its long form.
+  std::string baseline{};                ///< a further strategy to print the changes against, or ""
 };
 
 /// Returns ExitCode::kOk if every case is ok or skipped, and ExitCode::kRunFailed otherwise.

@@ -77,7 +77,7 @@ std::string costs_text(const Result& result, const std::filesystem::path& file) 
     return why_untimed(record.outcome.flags).has_value();
   };
   if (std::any_of(result.cases.begin(), result.cases.end(), untimed)) return "";
-  if (const std::string repeated = fact_text(*result.setup, "/repeats"); !repeated.empty())
+  if (const std::string repeated = result.setup.value_or(RunSetup()).repeats; !repeated.empty())
     return fmt::format("Costs:  those of the run of {}, as are the plans\n", repeated);
   const std::string pinned = pinned_text(result);
   const std::string calibrated = calibrated_text(result);

@@ -10,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include <cmath>
+
 namespace mergewise {
 namespace {
 
@@ -163,7 +165,13 @@ SimulatedWorkload at_requested_ratio(Scenario scenario, const RatioRule& rule) {
     scenario.compressor = &uncompressed;
   }
   try {
-    fit = fit_simulated_layers(fit, profile_of(scenario), rule, ranks_per_node(scenario));
+    const auto& real = scaled.real_layers;
+    // A searched batch is unknown, so scaled times on the config's own link stand for it.
+    const bool has_own_batch = real && real->keeps_batch && rule.min_backward_ns > 0;
+    fit = has_own_batch
+              ? predicted_fit(fit, profile_of(scenario), rule, *real)
+              : fit_simulated_layers(fit, profile_of(scenario), rule, ranks_per_node(scenario));
+    fit.by_batch = has_own_batch && fit.slowed && std::abs(fit.time_scale - 1) < 1e-6;
   } catch (const InputError&) {
     return scaled;  // Its cases are skipped with this error, when they ask for their profile.
   }
@@ -198,12 +206,12 @@ CaseRecord blank_record(const Scenario& scenario, const ChoiceConfig& strategy) 
       record.job.latency_us = scenario.network->cluster.network.alpha_ns / 1e3;
     record.job.one_node = scenario.ranks <= scenario.network->cluster.gpus_per_node;
   } else if (workload.link) {
-    const JobNetwork& link = *workload.link;
+    const NetworkName& link = workload.link->name;
     record.job.cluster = link.cluster;
     record.job.gbps = link.gbps;
     record.job.latency_us = link.latency_us;
     const bool is_named = !link.cluster.empty() && link.cluster != kLinkOfARun;
-    record.job.one_node = is_named && scenario.ranks <= link.gpus_per_node;
+    record.job.one_node = workload.link->one_node;
     if (is_named) record.outcome.flags.add(Flag::kLinkEmulated);
   }
   if (const KernelDevice* device = modeled_on(scenario)) {

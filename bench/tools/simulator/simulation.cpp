@@ -50,8 +50,8 @@ std::string scenario_key(const Scenario& scenario) {
   if (scenario.network != nullptr) {
     key += fmt::format("/{}{}", scenario.network->cluster.name, bandwidth_text(*scenario.network));
   }
-  if (const auto& link = scenario.workload->link; link && link->cluster != kLinkOfARun)
-    key += "/" + link->title();
+  if (const auto& link = scenario.workload->link; link && link->name.cluster != kLinkOfARun)
+    key += "/" + link->name.title();
   return fmt::format("{}/{} ranks/{}", key, scenario.ranks, label_of(*scenario.compressor));
 }
 
@@ -288,7 +288,9 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact,
   SimulatedScenario simulated;
   for (const ChoiceConfig& strategy : strategies)
     simulated.records.push_back(blank_record(scenario, strategy));
-  for (const StrategyCommand& command : simulation.commands) {
+  std::vector<StrategyCommand> commands = simulation.commands;
+  std::erase_if(commands, [&](const auto& one) { return !one.runs_with(scenario.compressor->id); });
+  for (const StrategyCommand& command : commands) {
     CaseRecord& record = simulated.records.emplace_back(blank_record(scenario, {kGivenPlan, {}}));
     record.choice.strategy = command.name;
     record.choice.options = {};
@@ -321,8 +323,8 @@ SimulatedScenario simulate_scenario(const Scenario& scenario, bool compact,
     } else if (i < strategies.size()) {
       plan_within_memory(record, strategies[i], scenario, model, optima, compact);
     } else {
-      add_own_plan(record, runner.plan(simulation.commands[i - strategies.size()], profile),
-                   scenario, model, optima, compact);
+      add_own_plan(record, runner.plan(commands[i - strategies.size()], profile), scenario, model,
+                   optima, compact);
     }
     if (record.outcome.status == CaseStatus::kOk && record.planned.traffic.empty()) {
       record.set.topology = topology_of(scenario, profile);

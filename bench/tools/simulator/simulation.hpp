@@ -11,6 +11,7 @@
 #include "bench/cost/profile.hpp"
 #include "bench/loaders/job_network.hpp"
 #include "bench/loaders/strategy_command.hpp"
+#include "bench/plan/min_latency.hpp"
 #include "bench/result/result.hpp"
 #include "bench/settings/framework.hpp"
 #include "workloads/model.hpp"
@@ -63,7 +64,8 @@ struct SimulatedWorkload {
   std::set<JobInput> given{};  ///< The user gave these for its jobs, as flags or as keys.
   /// The config's emulated link or named network, if the profile has its costs. The job is then a
   /// replay, which has no optimizer and needs little memory. Its `costs` are left empty.
-  std::optional<JobNetwork> link{};
+  std::optional<HeldCosts> link{};
+  std::optional<RealLayers> real_layers{};  ///< if it predicts a replay that has them
 
   /// Returns whether it is known as a language model.
   [[nodiscard]] bool is_language_model() const { return model && model->is_language_model(); }
@@ -197,8 +199,8 @@ using ScenarioObserver = std::function<void(const PlannedScenario&)>;
 /// Returns each of the config's clusters at each of its latencies and bandwidths. Throws
 /// InputError.
 [[nodiscard]] std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config);
-/// Returns the network with its costs for these ranks. Throws InputError if it cannot have them.
-[[nodiscard]] JobNetwork network_of_jobs(const SimulatedNetwork& network,
-                                         const std::vector<int>& ranks);
+/// Returns the networks that a run's config names, with their costs for its ranks. Throws
+/// InputError if one cannot have them.
+[[nodiscard]] std::vector<NamedNetwork> load_named_networks(const RunConfig& config);
 
 }  // namespace mergewise

@@ -171,6 +171,19 @@ SimulatedWorkload modeled_on_gpu(const WorkloadConfig& named,
   return workload;
 }
 
+// Returns the GPU in the precision of a run's real layers, whose host is that of the run too.
+Accelerator as_in_a_run(const Accelerator& device, const Model& model,
+                        const RunConfig::Compute& compute) {
+  Precision precision = compute.precision;
+  if (precision == Precision::kBf16 && !device.bf16) precision = Precision::kFp16;
+  if (precision == Precision::kFp16 && !device.fp16 && device.bf16)
+    precision = Precision::kBf16;  // as fast
+  Accelerator used = in_arithmetic(device, model, name_of(precision));
+  used.bf16 = used.fp16 = nullptr;  // No model's own default may replace that precision.
+  if (!compute.is_paced()) used.host_per_tensor_ns = 0;
+  return used;
+}
+
 std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
                                         const SimulateConfig& config,
                                         const Accelerators& accelerators) {
@@ -180,6 +193,16 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
   for (const auto& [accelerator, networks] : accelerators) {
     const Accelerator device = load_accelerator(accelerator, accelerators_directory());
     WorkloadConfig modeled = workload;
+    const auto& run = config.replay;
+    if (run && run->compute.mode == ComputeMode::kGemm && modeled.arithmetic.empty()) {
+      SimulatedWorkload& own = on_each.emplace_back(modeled_on_gpu(
+          modeled, model, accelerator, as_in_a_run(device, *model, run->compute), config));
+      own.has_bf16 = device.bf16 != nullptr;
+      own.model_id = resolve_model(workload).id;
+      own.real_layers = {.keeps_batch = workload.keeps_batch,
+                         .link_follows_batch = run->link && run->link->follows_batch};
+      continue;
+    }
     if (modeled.arithmetic.empty() && config.memory.weight_dtype == DType::kBfloat16 && device.bf16)
       modeled.arithmetic = "bf16";
     on_each.push_back(modeled_on_gpu(modeled, model, accelerator, device, config));
@@ -268,51 +291,49 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
   }
 }
 
-std::vector<JobNetwork> networks_of_replay(const SimulateConfig& config) {
-  std::vector<JobNetwork> networks;
-  if (const auto& link = config.link) {
-    networks.push_back({.cluster = kLinkOfARun, .gbps = link->gbps, .latency_us = link->a_us});
-    for (const int ranks : config.ranks) networks[0].costs[ranks] = nominal_costs(*link, ranks);
-    return networks;
-  }
-  SimulateConfig described = config;
-  use_networks(described, config.networks.value());
-  for (const SimulatedNetwork& network : load_networks(described))
-    networks.push_back(network_of_jobs(network, config.ranks));
-  return networks;
-}
-
-// As in a run, a profile's own costs take the place of a link's, and one rank has no named network.
+// As in a run, a profile's own costs take the place of a link's.
 std::vector<SimulatedWorkload> as_replays(const std::vector<SimulatedWorkload>& workloads,
-                                          const SimulateConfig& config) {
-  const std::vector<JobNetwork> networks = networks_of_replay(config);
+                                          const RunConfig& run) {
+  const std::vector<JobShape> shapes = job_shapes(run, load_named_networks(run));
   std::vector<SimulatedWorkload> jobs;
   for (SimulatedWorkload workload : workloads) {
     workload.other_arithmetic.reset();
     const bool has_own_costs = workload.profile.all_reduce.has_value();
-    if (config.networks) {
-      check_suits_named_networks(config.source, workload.profile.name, workload.ratio.has_value(),
-                                 has_own_costs);
-    }
+    check_suits_network(run, workload.profile.name, workload.ratio.has_value(), has_own_costs);
     if (has_own_costs && workload.profile.ranks) {
       jobs.push_back(workload);
       continue;
     }
-    for (const int ranks : config.ranks) {
-      const bool has_no_network = config.networks && ranks == 1;
-      for (const JobNetwork& network :
-           std::span(networks).first(has_no_network ? 1 : networks.size())) {
-        SimulatedWorkload& job = jobs.emplace_back(workload);
-        job.profile.ranks = ranks;
-        if (has_own_costs) continue;
-        job.link = has_no_network ? JobNetwork() : network;
-        job.link->costs.clear();
-        job.profile = as_replayed(std::move(job.profile));
-        set_costs(job.profile, ranks, ranks > 1 ? network.costs.at(ranks) : costs_of(Cluster(), 1));
-      }
+    for (const JobShape& shape : shapes) {
+      SimulatedWorkload& job = jobs.emplace_back(workload);
+      job.profile.ranks = shape.ranks;
+      if (has_own_costs) continue;
+      HeldCosts& held = job.link.emplace(shape.held.value_or(HeldCosts()));
+      if (shape.has_link()) held.name = {kLinkOfARun, held.link.gbps, held.link.a_us};
+      const CollectiveCosts costs = std::exchange(held.costs, {});
+      job.profile = as_replayed(std::move(job.profile));
+      set_costs(job.profile, shape.ranks, shape.ranks > 1 ? costs : costs_of(Cluster(), 1));
     }
   }
   return jobs;
+}
+
+// A CPU's layers are so slow that they hide communication which a GPU's would not.
+void check_times_suit_gpu(const SimulateConfig& config, const Simulation& simulation) {
+  const auto has_gpu = [](const SimulatedNetwork& network) {
+    return !network.cluster.accelerator.empty();
+  };
+  const bool is_for_gpus = config.replay ? is_gpu(config.replay->device)
+                                         : !config.accelerator_names.empty() ||
+                                               std::ranges::any_of(simulation.networks, has_gpu);
+  for (const SimulatedWorkload& workload : simulation.workloads) {
+    if (!is_for_gpus || !workload.profile.measured_on_cpu || workload.ratio) continue;
+    throw InputError(fmt::format(
+        "{}: the layer times of workload '{}' were measured on a CPU, so they hide more "
+        "communication "
+        "than a GPU's: export it on a GPU or with --shapes, or scale them with --compute-ms",
+        config.source.string(), workload.profile.name));
+  }
 }
 
 }  // namespace
@@ -336,15 +357,24 @@ std::vector<SimulatedNetwork> load_networks(const SimulateConfig& config) {
   return networks;
 }
 
-JobNetwork network_of_jobs(const SimulatedNetwork& network, const std::vector<int>& ranks) {
-  const Cluster& cluster = network.cluster;
-  JobNetwork own{
-      .cluster = cluster.name, .gbps = network.gbps, .gpus_per_node = cluster.gpus_per_node};
-  if (network.gbps > 0) own.latency_us = cluster.network.alpha_ns / 1e3;
-  for (const int count : ranks) {
-    if (count > 1) own.costs[count] = costs_of(cluster, count);
+std::vector<NamedNetwork> load_named_networks(const RunConfig& config) {
+  if (!config.networks) return {};
+  SimulateConfig described;
+  described.source = config.source;
+  use_networks(described, *config.networks);
+  std::vector<NamedNetwork> networks;
+  for (const SimulatedNetwork& loaded : load_networks(described)) {
+    const Cluster& cluster = loaded.cluster;
+    // A history keeps its names whether or not other latencies are measured too.
+    NamedNetwork own{.name = {.cluster = loaded.nodes, .gbps = loaded.gbps},
+                     .gpus_per_node = cluster.gpus_per_node};
+    if (loaded.gbps > 0) own.name.latency_us = cluster.network.alpha_ns / 1e3;
+    for (const int ranks : config.ranks) {
+      if (ranks > 1) own.costs[ranks] = costs_of(cluster, ranks);
+    }
+    networks.push_back(std::move(own));
   }
-  return own;
+  return networks;
 }
 
 Simulation load_simulation(const SimulateConfig& asked, std::optional<Framework> framework) {
@@ -386,7 +416,7 @@ Simulation load_simulation(const SimulateConfig& asked, std::optional<Framework>
   const bool compares_compressors =
       config.predicts_replay() && !config.strategies_by_compressor.empty();
   simulation.tries_compressors = config.own_compressors && !compares_compressors;
-  if (config.predicts_replay()) simulation.workloads = as_replays(simulation.workloads, config);
+  if (config.replay) simulation.workloads = as_replays(simulation.workloads, *config.replay);
   if (!simulation.networks.empty()) simulation.ranks = config.ranks;
   simulation.ratio_rule = config.ratio_rule;
   simulation.compressors = config.compressors;
@@ -404,6 +434,7 @@ Simulation load_simulation(const SimulateConfig& asked, std::optional<Framework>
     }
   }
   fit_measured_steps(simulation, config);
+  check_times_suit_gpu(config, simulation);
   return simulation;
 }
 

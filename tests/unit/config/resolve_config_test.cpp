@@ -36,7 +36,8 @@ TEST(ResolveConfig, GpusComputeAsInATrainingHoweverTheyAreChosen) {
   const RunConfig config = resolved("device: cuda\n");
   EXPECT_EQ(config.compute, (RunConfig::Compute{.mode = ComputeMode::kGemm,
                                                 .precision = Precision::kBf16,
-                                                .priority = StreamPriority::kOwn}));
+                                                .priority = StreamPriority::kOwn,
+                                                .host = HostMode::kEager}));
   EXPECT_EQ(resolved("", kFourGpus, kToGpus), config);
   EXPECT_EQ(resolved("device: cuda\ncompute: {mode: gemm}\n"), config);
   EXPECT_EQ(resolved("compute: {accelerator: a100}\ncompute_on_gpus: {}\n", kFourGpus, kToGpus),
@@ -72,7 +73,36 @@ TEST(ResolveConfig, AConfigWithoutRanksTakesAllUnlessOneGpuEmulatesThem) {
   EXPECT_THAT(resolved("", {.launched_ranks = 3}).ranks, ElementsAre(3));
   EXPECT_THAT(resolved("device: cuda\n").ranks, ElementsAre(4));
   EXPECT_THAT(resolved("device: cuda\nranks: [1]\n").ranks, ElementsAre(1));
-  EXPECT_THAT(resolved("device: cuda\nlink: {a_us: 1, gbps: 1, ranks: 8}\n").ranks, ElementsAre(1));
+  const RunConfig emulated = resolved("device: cuda\nlink: {a_us: 1, gbps: 1, ranks: 8}\n");
+  EXPECT_THAT(emulated.ranks, ElementsAre(8));
+  EXPECT_EQ(emulated.most_running_ranks(), 1);
+}
+
+TEST(ResolveConfig, OnlyASingleGpuStandsForTheRanksOfALink) {
+  for (const std::string keys : {"", "device: cuda\nranks: [1, 2]\n"}) {
+    EXPECT_THAT([&] { (void)resolved(keys + "link: {a_us: 1, gbps: 1, ranks: 8}\n"); },
+                ThrowsMessage<InputError>(HasSubstr("'ranks' is for a single GPU")));
+  }
+}
+
+TEST(ResolveConfig, OnlyRealLayersOnGpusHaveAHost) {
+  const auto host = [](const std::string& keys, const RunFlags& flags = {}) {
+    return resolved(keys, kFourGpus, flags).compute.host;
+  };
+  EXPECT_EQ(host("device: cuda\n"), HostMode::kEager);
+  EXPECT_EQ(host("device: cuda\ncompute: {host: none}\n"), HostMode::kNone);
+  EXPECT_EQ(host("device: cuda\ncompute: {host: none}\n", {.host = HostMode::kEager}),
+            HostMode::kEager);
+  EXPECT_EQ(host("device: cuda\ngraphs: true\n"), HostMode::kNone);
+  EXPECT_EQ(host("device: cuda\ncompute: {mode: timed, host: eager}\n"), std::nullopt);
+  EXPECT_EQ(host("compute: {mode: gemm, host: eager}\n"), std::nullopt);
+  EXPECT_THAT([&] { (void)host("device: cuda\ngraphs: true\ncompute: {host: eager}\n"); },
+              ThrowsMessage<InputError>(HasSubstr("it has no eager host")));
+}
+
+TEST(ResolveConfig, APointOfARealCurveFillsAHostFirst) {
+  EXPECT_EQ(resolved("ranks: [2, 4]\n").placement, Placement::kPacked);
+  EXPECT_EQ(resolved("ranks: [2, 4]\nplacement: spread\n").placement, Placement::kSpread);
 }
 
 TEST(ResolveConfig, AMoveToGpusKeepsAListOfRanksThatFits) {
@@ -88,7 +118,8 @@ TEST(ResolveConfig, OnlyASingleGpuKeepsAnEmulatedLink) {
   for (const std::string key : {"ranks: 2", "only_on_one_host: true", "only_on_one_gpu: true"}) {
     const std::string link = "link: {a_us: 1, gbps: 1, " + key + "}\n";
     const RunConfig alone = resolved(link, kOneGpu, kToGpus);
-    EXPECT_EQ(alone.link.value().ranks, 2) << key;
+    EXPECT_THAT(alone.ranks, ElementsAre(2)) << key;
+    EXPECT_TRUE(alone.link && alone.emulates_peers()) << key;
     EXPECT_EQ(resolved(link + "device: cuda\n", kOneGpu), alone) << key;
     EXPECT_FALSE(resolved(link, kFourGpus, kToGpus).link) << key;
   }

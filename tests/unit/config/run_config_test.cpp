@@ -46,7 +46,6 @@ TEST(RunConfig, ReadsEveryKey) {
   ASSERT_TRUE(config.link.has_value());
   EXPECT_EQ(config.link->a_us, 8000);
   EXPECT_EQ(config.link->gbps, 2.5);
-  EXPECT_EQ(config.link->ranks, 8);
   EXPECT_EQ(config.nccl, (RunConfig::Nccl{2, 4, CtaPolicy::kZero, true, UnevenShards::kPadded,
                                           MergeMode::kGroupCall}));
   EXPECT_EQ(config.accumulation, 4);

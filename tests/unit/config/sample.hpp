@@ -46,7 +46,7 @@ inline const std::string kComplete =
     "device: cpu\n"
     "collective: gloo\n"
     "compute: {mode: gemm, accelerator: a100, precision: tf32, priority: high}\n"
-    "link: {a_us: 8000, gbps: 2.5, ranks: 8}\n"
+    "link: {a_us: 8000, gbps: 2.5}\n"
     "nccl: {min_ctas: 2, max_ctas: 4, cta_policy: zero, register_buffers: true, "
     "uneven_shards: padded, merge: group_call}\n"
     "accumulation: 4\n"

@@ -27,9 +27,9 @@ RunConfig config_with_all_keys() {
   config.compute.simulated_compressors = true;
   config.compute.compressor_costs = "{}";
   config.link = RunKeys::Link{};
-  config.link->ranks = 2;
-  config.link->only_on_one_host = true;
-  config.link->only_on_one_gpu = true;
+  config.processes = 1;
+  config.link->scope = LinkScope::kOneHost;
+  config.compute.host = HostMode::kEager;
   config.link->follows_batch = true;
   config.nccl = RunKeys::Nccl{};
   config.nccl_sweep = {*config.nccl};
@@ -47,7 +47,10 @@ TEST(Facts, EveryKeyOfARunsConfigIsAFactOrListedAsIrrelevant) {
   const json schema =
       json::parse(std::ifstream(test::source_path("docs/schema/config.schema.json")));
   json config = to_json(config_with_all_keys());
-  // A link has one of two forms.
+  // A link has one of three forms.
+  RunConfig for_one_gpu;
+  for_one_gpu.link = {.scope = LinkScope::kOneGpu};
+  config["link"].update(to_json(for_one_gpu).at("link"));
   RunConfig named;
   named.networks = {.clusters = {"a"}, .bandwidths_gbps = {1}, .latencies_us = {1}};
   config["link"].update(to_json(named).at("link"));

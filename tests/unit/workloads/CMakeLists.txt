@@ -3,6 +3,7 @@ mergewise_test(unit_workloads
   SOURCES
     accelerator_test.cpp
     builder_test.cpp
+    eager_traffic_test.cpp
     golden_models_test.cpp
     layer_work_test.cpp
     ready_times_test.cpp

@@ -53,6 +53,20 @@ TEST(BatchSearch, ReachesALengthWithoutTimingEveryPowerOfTwo) {
   EXPECT_LE(measured, 4);
 }
 
+// An H200 took these times for ResNet-50, since cuDNN has no fast kernel for the largest batch.
+TEST(BatchSearch, StopsBeforeABatchWhoseKernelsAreFarSlower) {
+  const auto time = [](std::int64_t batch) {
+    return batch <= 1024 ? 90e6 * static_cast<double>(batch) / 1024 : 3842e6;
+  };
+  EXPECT_EQ(BatchSearch(time, 3000).reaching(100e6).first, 1024);
+}
+
+TEST(BatchSearch, KeepsAGivenBatchThatFits) {
+  BatchSearch search([](std::int64_t batch) { return static_cast<double>(batch); }, 300);
+  EXPECT_EQ(search.at_most(256), std::pair(std::int64_t{256}, 256.0));
+  EXPECT_EQ(search.at_most(512).first, 300);
+}
+
 TEST(BatchSearch, KnowsTheLargestBatchThatFits) {
   for (const std::int64_t limit : {1, 2, 37, 64, 1 << 20})
     EXPECT_EQ(largest_batch([&](std::int64_t batch) { return batch <= limit; }), limit);

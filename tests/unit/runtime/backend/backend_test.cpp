@@ -49,7 +49,6 @@ TEST(BackEnd, ProcessorsRefuseWhatIsForGpus) {
            "expected normal");
   rejected([](RunConfig& config) { config.graphs = true; }, "'graphs' does not go with");
   rejected([](RunConfig& config) { config.activity = true; }, "'activity' does not go with");
-  rejected([](RunConfig& config) { config.link = {1, 1, 8}; }, "'ranks' is for a single GPU");
 }
 
 TEST(BackEnd, ALinkOfGpusNeedsOneThatStandsForSeveral) {
@@ -59,13 +58,9 @@ TEST(BackEnd, ALinkOfGpusNeedsOneThatStandsForSeveral) {
   rejected([](RunConfig& config) { config.link = {1, 1}; }, "as in 'ranks: 8'");
   rejected(
       [](RunConfig& config) {
-        config.link = {1, 1, 8};
-        config.ranks = {1, 2};
-      },
-      "give it with 'ranks: [1]'");
-  rejected(
-      [](RunConfig& config) {
-        config.link = {1, 1, 8};
+        config.link = {1, 1};
+        config.ranks = {8};
+        config.processes = 1;
         config.nccl = RunConfig::Nccl{.min_ctas = 4};
       },
       "only max_ctas and merge");

@@ -53,6 +53,14 @@ RunConfig on_one_gpu() {
   return config;
 }
 
+RunConfig standing_for_eight(const RunConfig::Link& link) {
+  RunConfig config = on_one_gpu();
+  config.link = link;
+  config.ranks = {8};
+  config.processes = 1;
+  return config;
+}
+
 Result run(const RunConfig& config) {
   const TemporaryDirectory directory;
   ResultWriter book(directory.path(), {});
@@ -82,9 +90,7 @@ TEST(GpuBackend, ListsGpusOrSaysWhyThereAreNone) {
 
 TEST(GpuBackend, OneGpuStandsForAsManyRanksAsItsLinkHas) {
   const FakeGpus gpus;
-  RunConfig config = on_one_gpu();
-  config.link = {100, 100, 8};
-  const Result result = run(config);
+  const Result result = run(standing_for_eight({.a_us = 100, .gbps = 100}));
   ASSERT_THAT(result.cases, SizeIs(2));
   for (const CaseRecord& record : result.cases) {
     EXPECT_TRUE(record.timed.verified) << record.outcome.reason;
@@ -105,9 +111,8 @@ TEST(GpuBackend, OneGpuStandsForAsManyRanksAsItsLinkHas) {
 
 TEST(GpuBackend, AnAllGatherCostsWhatAsManyRanksWouldGive) {
   const FakeGpus gpus;
-  RunConfig config = on_one_gpu();
+  RunConfig config = standing_for_eight({.a_us = 1, .gbps = 0.01});
   config.strategies = {{"dear", {}}};
-  config.link = {1, 0.01, 8};
   config.nccl = RunConfig::Nccl{.max_ctas = 1};  // the fake runs one block after the other
   const Result result = run(config);
   ASSERT_THAT(result.cases, SizeIs(1));
@@ -138,8 +143,7 @@ TEST(GpuBackend, RunsOnNcclAsTheConfigSays) {
 
 TEST(GpuBackend, LaunchesGraphsAndSaysWhatTheyChange) {
   const FakeGpus gpus;
-  RunConfig config = on_one_gpu();
-  config.link = {100, 100, 8};
+  RunConfig config = standing_for_eight({.a_us = 100, .gbps = 100});
   config.nccl = RunConfig::Nccl{.merge = MergeMode::kGroupCall};
   config.graphs = true;
   for (const CaseRecord& record : run(config).cases) {

@@ -21,10 +21,9 @@ void add_network_options(CLI::App& command, NamedNetworks& networks);
 /// InputError if they contradict each other or the config.
 void use_network_flags(const std::string& link, const NamedNetworks& networks, RunRequest& request);
 
-/// Returns a job for each workload on each of the config's named networks, and one without a
-/// network for a single rank. Throws InputError for ranks that a cluster cannot have, and for a
-/// workload with a ratio or with its own costs.
-[[nodiscard]] std::vector<LoadedWorkload> on_named_networks(
-    const RunConfig& config, const std::vector<LoadedWorkload>& workloads);
+/// Loads the networks that the config names. Throws InputError if one of them cannot be loaded, or
+/// if a workload does not go with them.
+[[nodiscard]] std::vector<NamedNetwork> networks_for(const RunConfig& config,
+                                                     const std::vector<LoadedWorkload>& workloads);
 
 }  // namespace mergewise

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/cli/run/run_networks.hpp"
+#include "bench/cli/options/network_options.hpp"
 
 #include "bench/cli/options/job_flags.hpp"
 #include "bench/cli/options/link_option.hpp"
@@ -16,27 +16,15 @@ namespace mergewise {
 namespace {
 
 NamedNetworks overridden_networks(NamedNetworks named, const NamedNetworks& flags) {
+  // A cluster of the config would keep its name at a rate that is not its own.
+  if (!flags.bandwidths_gbps.empty()) return flags;
   if (!flags.clusters.empty()) named.clusters = flags.clusters;
-  if (!flags.bandwidths_gbps.empty()) named.bandwidths_gbps = flags.bandwidths_gbps;
   if (!flags.latencies_us.empty()) named.latencies_us = flags.latencies_us;
   if (named.clusters.empty() && named.bandwidths_gbps.empty()) {
     throw InputError(
         "--network-latency-us alone names no network: add --network-gbps or --cluster");
   }
   return named;
-}
-
-std::vector<JobNetwork> job_networks(const RunConfig& config) {
-  SimulateConfig described;
-  described.source = config.source;
-  use_networks(described, config.networks.value());
-  std::vector<JobNetwork> networks;
-  for (const SimulatedNetwork& loaded : load_networks(described)) {
-    JobNetwork& network = networks.emplace_back(network_of_jobs(loaded, config.ranks));
-    // A history keeps its names whether or not other latencies are measured too.
-    network.cluster = loaded.nodes;
-  }
-  return networks;
 }
 
 }  // namespace
@@ -93,18 +81,14 @@ void use_network_flags(const std::string& link, const NamedNetworks& networks,
     request.flags.swept_ranks = {*std::exchange(request.flags.ranks, std::nullopt)};
 }
 
-std::vector<LoadedWorkload> on_named_networks(const RunConfig& config,
-                                              const std::vector<LoadedWorkload>& workloads) {
-  const std::vector<JobNetwork> networks = job_networks(config);
-  std::vector<LoadedWorkload> jobs;
+std::vector<NamedNetwork> networks_for(const RunConfig& config,
+                                       const std::vector<LoadedWorkload>& workloads) {
+  std::vector<NamedNetwork> networks = load_named_networks(config);
   for (const LoadedWorkload& workload : workloads) {
-    check_suits_named_networks(config.source, workload.workload.name, workload.ratio.has_value(),
-                               workload.costs.all_reduce.has_value());
-    if (std::ranges::count(config.ranks, 1) > 0) jobs.push_back(workload);
-    if (std::ranges::max(config.ranks) == 1) continue;
-    for (const JobNetwork& network : networks) jobs.emplace_back(workload).network = network;
+    check_suits_network(config, workload.workload.name, workload.ratio.has_value(),
+                        workload.costs.all_reduce.has_value());
   }
-  return jobs;
+  return networks;
 }
 
 }  // namespace mergewise
