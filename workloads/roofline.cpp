@@ -41,12 +41,10 @@ Nanoseconds pass_time(double flops, Bytes bytes, Bytes added, const AchievedFrac
                       const Accelerator& accelerator) {
   const double arithmetic = flops / (accelerator.peak_flops * achieved.flops);
   // The bytes are counted as fp32, and 16-bit tensors have half of them.
-  const double moved = static_cast<double>(bytes) * (accelerator.has_16_bits() ? 0.5 : 1);
-  const double memory = moved / (accelerator.memory_bytes_per_s * achieved.bandwidth);
-  // Other kernels move the added bytes, so they overlap with no arithmetic.
-  const double beside = static_cast<double>(added) /
-                        (accelerator.memory_bytes_per_s * accelerator.bandwidth_fraction);
-  return accelerator.layer_overhead_ns + 1e9 * (std::max(arithmetic, memory) + beside);
+  const double ideal = static_cast<double>(bytes) * (accelerator.has_16_bits() ? 0.5 : 1);
+  const double memory =
+      (ideal + static_cast<double>(added)) / (accelerator.memory_bytes_per_s * achieved.bandwidth);
+  return accelerator.layer_overhead_ns + 1e9 * std::max(arithmetic, memory);
 }
 
 }  // namespace

@@ -30,6 +30,9 @@ bf16:                            # Llama's default; kinds of layer that are not 
   peak_flops: 312e12             # NVIDIA A100 data sheet, bf16 tensor cores, dense
   flops_fraction: 0.65           # assumed; docs/validation.md compares the result with a published Llama training run
   achieved:
+    conv: {flops: 0.44}          # fitted to published runs in channels-last, which need no layout conversions
+    conv_square: {flops: 0.7}
+    norm: {bandwidth: 0.85}      # of the traffic of PyTorch's kernels, which 16-bit layers count
     attention: {flops: 0.5}      # assumed for a fused kernel, of the FLOPs that the causal mask leaves
 
 fp32:                            # without tensor cores, at the fractions of v100.yaml

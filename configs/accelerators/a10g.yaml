@@ -14,5 +14,8 @@ node_link: host                  # The GPUs of a g5 have no peer-to-peer access.
 node_gbps: 48
 flops_fraction: 0.85
 achieved: {conv: {flops: 0.75}, conv_square: {flops: 1}, attention: {flops: 0.3}}
-bf16: {peak_flops: 70e12, flops_fraction: 0.85, achieved: {attention: {flops: 0.5}}}
+bf16:
+  peak_flops: 70e12
+  flops_fraction: 0.85
+  achieved: {conv: {flops: 0.75}, conv_square: {flops: 1}, attention: {flops: 0.5}}
 fp32: {peak_flops: 35e12, achieved: {conv: {flops: 0.55}}}

@@ -27,7 +27,7 @@ achieved:
 bf16:
   peak_flops: 2250e12
   flops_fraction: 0.55
-  achieved: {attention: {flops: 0.3}}
+  achieved: {conv: {flops: 0.35}, conv_square: {flops: 0.5}, attention: {flops: 0.3}, norm: {bandwidth: 0.85}}
 
 fp32:                            # without tensor cores, at the fractions of v100.yaml
   peak_flops: 75e12

@@ -31,6 +31,9 @@ bf16:                            # as in a100.yaml
   peak_flops: 989.4e12           # NVIDIA H100 data sheet, bf16 tensor cores: 1979e12 with sparsity, half of it dense
   flops_fraction: 0.55           # assumed: less than on the A100, since the peak outgrew the memory bandwidth
   achieved:
+    conv: {flops: 0.35}          # as in h200.yaml
+    conv_square: {flops: 0.5}
+    norm: {bandwidth: 0.85}
     attention: {flops: 0.3}      # assumed for FlashAttention-2, which does not use this GPU's new instructions
 
 fp32:                            # without tensor cores, at the fractions of v100.yaml

@@ -12,6 +12,9 @@ memory_bytes: 95GiB
 memory_bytes_per_s: 4000e9
 flops_fraction: 0.85
 achieved: {conv: {flops: 0.75}, conv_square: {flops: 1}, attention: {flops: 0.3}}
-bf16: {peak_flops: 148e12, flops_fraction: 0.85, achieved: {attention: {flops: 0.5}}}
+bf16:
+  peak_flops: 148e12
+  flops_fraction: 0.85
+  achieved: {conv: {flops: 0.75}, conv_square: {flops: 1}, attention: {flops: 0.5}}
 fp32: {peak_flops: 44e12, achieved: {conv: {flops: 0.55}}}
 throughput: []

@@ -12,5 +12,8 @@ memory_bytes: 45GiB
 memory_bytes_per_s: 864e9
 flops_fraction: 0.85
 achieved: {conv: {flops: 0.75}, conv_square: {flops: 1}, attention: {flops: 0.3}}
-bf16: {peak_flops: 119.5e12, flops_fraction: 0.85, achieved: {attention: {flops: 0.5}}}
+bf16:
+  peak_flops: 119.5e12
+  flops_fraction: 0.85
+  achieved: {conv: {flops: 0.75}, conv_square: {flops: 1}, attention: {flops: 0.5}}
 fp32: {peak_flops: 59.8e12, achieved: {conv: {flops: 0.55}}}

@@ -27,7 +27,7 @@ achieved:
 bf16:
   peak_flops: 71e12
   flops_fraction: 0.85
-  achieved: {attention: {flops: 0.5}}
+  achieved: {attention: {flops: 0.5}, norm: {bandwidth: 0.85}}
 
 fp32:                            # without tensor cores, at assumed fractions
   peak_flops: 35.6e12

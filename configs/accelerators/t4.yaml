@@ -22,7 +22,7 @@ achieved:
   norm: {bandwidth: 0.75}
   embedding: {bandwidth: 0.5}
 
-fp16:                            # tensor cores; convolutions at the fractions of a100.yaml
+fp16:                            # tensor cores; convolutions at the fractions of a100.yaml in TF32
   peak_flops: 65e12
   flops_fraction: 0.369          # at its 70 W, the card sustains 24 TFLOP/s in large GEMMs
-  achieved: {conv: {flops: 0.22}, conv_square: {flops: 0.35}, attention: {flops: 0.28}}
+  achieved: {conv: {flops: 0.22}, conv_square: {flops: 0.35}, attention: {flops: 0.28}, norm: {bandwidth: 0.85}}

@@ -29,7 +29,7 @@ achieved:                        # round numbers fitted to the throughputs below
 fp16:                            # tensor cores, at the fractions that a100.yaml assumes for bf16
   peak_flops: 125e12
   flops_fraction: 0.65
-  achieved: {conv: {flops: 0.22}, conv_square: {flops: 0.35}, attention: {flops: 0.5}}
+  achieved: {conv: {flops: 0.44}, conv_square: {flops: 0.7}, attention: {flops: 0.5}, norm: {bandwidth: 0.85}}
 
 throughput:                      # on one GPU; a model's times are scaled to match one of its entries
   - model: resnet50
