@@ -81,8 +81,8 @@ void read_achieved(const Node& node, Accelerator& accelerator) {
 }
 
 bool takes_part(const Model& model, const std::string& prefix) {
-  return std::any_of(model.layers.begin(), model.layers.end(),
-                     [&](const Layer& layer) { return layer.name.starts_with(prefix); });
+  return std::ranges::any_of(model.layers,
+                             [&](const Layer& layer) { return layer.name.starts_with(prefix); });
 }
 
 PublishedThroughput published_from(const Node& node, const Accelerator& accelerator) {
@@ -328,7 +328,7 @@ std::string bare_gpu_name(const std::string& name) {
 const std::vector<std::string>& achieved_kind_names() {
   static const std::vector<std::string> kNames = [] {
     std::vector<std::string> names = layer_kind_names();
-    const auto conv = std::find(names.begin(), names.end(), name_of(LayerKind::kConv));
+    const auto conv = std::ranges::find(names, name_of(LayerKind::kConv));
     names.insert(conv + 1, kSquareConvolution);
     return names;
   }();
@@ -348,7 +348,7 @@ GpuMatch match_gpu(const std::string& name, const std::filesystem::path& directo
   GpuMatch match{.id = name, .pcie = words.contains("pcie") || words.contains("nvl")};
   for (const std::string& id : ids) {
     const auto names = gpu_names_in(parse_file(directory / (id + ".yaml"), kConfigLimits));
-    if (std::ranges::count(names, bare, bare_gpu_name) > 0) return {id, false, match.pcie};
+    if (std::ranges::contains(names, bare, bare_gpu_name)) return {id, false, match.pcie};
     // A driver's name has no underscore, so one with it is a misspelled id.
     if (!name.contains('_') && std::ranges::includes(words, gpu_words(id)) &&
         (!match.variant || id.size() > match.id.size()))

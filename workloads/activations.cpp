@@ -4,7 +4,7 @@
 #include "workloads/backward_layers.hpp"
 
 #include <algorithm>
-#include <numeric>
+#include <functional>
 #include <set>
 
 namespace mergewise {
@@ -105,7 +105,7 @@ Activations recorded_activations(const Model& model, std::int64_t batch, Bytes e
       saved += static_cast<double>(batch) * static_cast<double>(layer.saved_bytes[precision]) +
                static_cast<double>(layer.fixed_saved_bytes[precision]);
       if (masked) saved += bytes_of(layer, layer.saved.masked_elements);
-      if (run.block.empty()) tied.insert(layer.shared.begin(), layer.shared.end());
+      if (run.block.empty()) tied.insert_range(layer.shared);
     }
     activations.temporary = std::max(activations.temporary, temporary - freed);
     freed += saved;
@@ -121,7 +121,7 @@ Activations recorded_activations(const Model& model, std::int64_t batch, Bytes e
 
 }  // namespace
 
-double Activations::total_saved() const { return std::accumulate(saved.begin(), saved.end(), 0.0); }
+double Activations::total_saved() const { return std::ranges::fold_left(saved, 0.0, std::plus()); }
 
 Activations activations_of(const Model& model, std::int64_t batch, DType dtype, bool autocast,
                            const MemoryConfig& memory) {

@@ -25,12 +25,12 @@ std::vector<std::vector<std::size_t>> assign_backward_layers(const Model& model)
     }
     // A user's order may give one tensor the work of several layers.
     std::vector<std::size_t>& ends = assigned[first];
-    ends.insert(ends.end(), pending.begin(), pending.end());
+    ends.append_range(pending);
     pending.clear();
   }
   std::size_t last = assigned.size() - 1;
   while (last > 0 && model.tensors[model.ready_order[last]].unused) --last;
-  assigned[last].insert(assigned[last].end(), pending.begin(), pending.end());
+  assigned[last].append_range(pending);
   return assigned;
 }
 

@@ -29,7 +29,7 @@ void add_loss_work(Workload& workload, const Model& model) {
   const std::size_t index = workload.layers.size();
   workload.layers.push_back(layer_work(only_loss, workload.batch).front());
   std::vector<std::size_t>& first = workload.backward_layers.front();
-  if (std::ranges::count(first, index) == 0) first.insert(first.begin(), index);
+  if (!std::ranges::contains(first, index)) first.insert(first.begin(), index);
 }
 
 }  // namespace mergewise

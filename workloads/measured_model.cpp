@@ -68,7 +68,7 @@ UserModel measured_model(const MeasuredIteration& iteration, const std::string& 
     before = tensor.ready_ns;
   }
   model.ready_order.resize(model.tensors.size());
-  std::iota(model.ready_order.begin(), model.ready_order.end(), std::size_t{0});
+  std::ranges::iota(model.ready_order, std::size_t{0});
   return made;
 }
 

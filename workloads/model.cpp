@@ -55,7 +55,7 @@ std::int64_t Model::unused_parameters() const {
 }
 
 bool Model::is_language_model() const {
-  return logits > 0 && std::ranges::count(layers, LayerKind::kEmbedding, &Layer::kind) > 0;
+  return logits > 0 && std::ranges::contains(layers, LayerKind::kEmbedding, &Layer::kind);
 }
 
 std::int64_t Model::sequence_length() const {

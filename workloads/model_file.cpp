@@ -40,8 +40,7 @@ std::string name_from(const Node& node) {
     node.fail("'' is empty, expected a name");
   }
   // They would break tables, and could steer a terminal.
-  if (std::any_of(name.begin(), name.end(),
-                  [](unsigned char c) { return c < 0x20 || c == 0x7f; })) {
+  if (std::ranges::any_of(name, [](unsigned char c) { return c < 0x20 || c == 0x7f; })) {
     node.fail("'" + excerpt(name) + "' has control characters, expected a name without");
   }
   return name;

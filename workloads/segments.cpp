@@ -3,8 +3,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <map>
-#include <numeric>
 
 namespace mergewise {
 namespace {
@@ -88,7 +88,7 @@ std::vector<ModelSegment> timed_segments(const std::vector<LayerRun>& runs,
                                          const std::vector<Layer>& layers,
                                          const LayerTimes& times) {
   const auto total = [](const auto& pass) {
-    return std::max(std::accumulate(pass.begin(), pass.end(), 0.0), 1e-9);
+    return std::max(std::ranges::fold_left(pass, 0.0, std::plus()), 1e-9);
   };
   const Nanoseconds forward = total(times.forward);
   const Nanoseconds backward = total(times.backward);

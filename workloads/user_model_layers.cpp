@@ -207,7 +207,7 @@ class LayerReader {
  private:
   static LayerKind kind_from(const Node& node) {
     const std::vector<std::string>& names = layer_kind_names();
-    const auto found = std::find(names.begin(), names.end(), spelled_as(node.text(), names));
+    const auto found = std::ranges::find(names, spelled_as(node.text(), names));
     if (found == names.end()) {
       node.fail(unknown_name("kind of layer", node.as_string(), names));
     }
@@ -243,7 +243,7 @@ class LayerReader {
       if (owned_.count(shared.back()) == 0) {
         node.fail("'" + node.as_string() + "' belongs to no earlier layer that could share it");
       }
-      if (std::count(shared.begin(), shared.end(), shared.back()) > 1) {
+      if (std::ranges::count(shared, shared.back()) > 1) {
         node.fail("'" + node.as_string() + "' is shared already, expected each tensor once");
       }
     }

@@ -141,7 +141,7 @@ ConfigFingerprint fingerprint_of(const CalibrateArguments& arguments,
 RunConfig config_of_calibration(const CalibrateArguments& arguments,
                                 const CalibrationRequest& calibration,
                                 const RankIdentity& identity) {
-  const bool overlaps = std::ranges::count(calibration.variants, CostVariant::kBesideCompute) > 0;
+  const bool overlaps = std::ranges::contains(calibration.variants, CostVariant::kBesideCompute);
   RunRequest request = measuring_request(arguments.model, {}, calibration.device, arguments.link);
   request.compute.mode =
       calibration.measure_layers || overlaps ? ComputeMode::kGemm : ComputeMode::kTimed;

@@ -141,7 +141,7 @@ void reject_thousands_separators(const std::vector<std::string>& words) {
 }
 
 bool names_a_config(const std::string& word) {
-  if (std::ranges::count(mode_names<RangeLevel>(), as_id(word)) > 0) return false;
+  if (std::ranges::contains(mode_names<RangeLevel>(), as_id(word))) return false;
   if (word.ends_with(".yaml") || word.ends_with(".yml") || word.ends_with(".json")) return true;
   try {
     static_cast<void>(find_config(word));

@@ -34,7 +34,7 @@ struct DescribeArguments : ModelFlags {
 
 bool is_file(const std::string& model) {
   const std::vector<std::string> ids = model_ids();
-  if (std::find(ids.begin(), ids.end(), as_id(model)) != ids.end()) return false;
+  if (std::ranges::contains(ids, as_id(model))) return false;
   if (shapes_file(model) || names_a_hugging_face_model(model)) return false;
   std::error_code ignored;
   return names_a_file(model) || std::filesystem::is_regular_file(model, ignored);
@@ -62,7 +62,7 @@ UserModel load(const DescribeArguments& arguments) {
 ExitCode describe(const DescribeArguments& arguments) {
   const bool needs_model = is_file(arguments.model) || shapes_file(arguments.model) ||
                            arguments.measure || arguments.format == "yaml" ||
-                           std::ranges::count(model_ids(), as_id(arguments.model)) > 0;
+                           std::ranges::contains(model_ids(), as_id(arguments.model));
   if (!needs_model && print_listed(arguments.model, arguments.format)) return ExitCode::kOk;
   UserModel user_model = load(arguments);
   if (arguments.grad_dtype) set_grad_dtype(user_model.workload, *arguments.grad_dtype);

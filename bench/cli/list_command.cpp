@@ -128,8 +128,8 @@ void print_entries(const std::vector<Entry>& all, const std::string& format) {
     rows.push_back(
         {entry.kind, entry.id, entry.summary + (options.empty() ? "" : " [" + options + "]")});
   }
-  const bool any_options = std::any_of(all.begin(), all.end(),
-                                       [](const Entry& entry) { return !entry.options.empty(); });
+  const bool any_options =
+      std::ranges::any_of(all, [](const Entry& entry) { return !entry.options.empty(); });
   const char* heading = any_options ? "description [option=default|alternative]" : "description";
   fmt::print("{}", format_table({"kind", "id", heading}, rows, 3));
 }

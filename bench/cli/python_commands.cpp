@@ -43,7 +43,7 @@ Action python_action(std::vector<std::string> words) {
   const std::string command = words[0];
   const bool imports_logs = command == "import" && words.size() > (completes ? 3U : 1U) &&
                             as_id(words[completes ? 2 : 1]) == as_id("nccl-tests");
-  if (!imports_logs && std::ranges::count(kPythonCommands, command) == 0) return {};
+  if (!imports_logs && !std::ranges::contains(kPythonCommands, command)) return {};
   if (command == "report" || command == "export") words.erase(words.begin());
   return [command, words]() -> ExitCode {
     if (command == "export") exec_exporter(words);

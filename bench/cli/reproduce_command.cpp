@@ -38,7 +38,7 @@ struct ReproduceArguments {
 std::vector<std::string> chosen_papers(const std::string& paper) {
   if (paper == kAll) return paper_ids();
   std::vector<std::string> choices = paper_ids();
-  if (std::find(choices.begin(), choices.end(), paper) != choices.end()) return {paper};
+  if (std::ranges::contains(choices, paper)) return {paper};
   choices.emplace_back(kAll);
   throw InputError(unknown_name("paper", paper, choices));
 }

@@ -14,7 +14,7 @@ namespace mergewise {
 namespace {
 
 bool contains(const std::vector<std::string>& words, const std::string& word) {
-  return std::find(words.begin(), words.end(), word) != words.end();
+  return std::ranges::contains(words, word);
 }
 
 // Many users have a GPU that is not built in, so that message must not be a dead end. It has no
@@ -55,8 +55,8 @@ void read_option(const Node& key, const Node& value, const std::string& owner,
   const std::string name = as_id(key.text());
   if (options.contains(name))
     key.fail(fmt::format("{}: option '{}' is given twice; keep one", owner, name));
-  const auto spec = std::find_if(specs.begin(), specs.end(),
-                                 [&](const OptionSpec& one) { return one.name == name; });
+  const auto spec =
+      std::ranges::find_if(specs, [&](const OptionSpec& one) { return one.name == name; });
   const bool known = spec != specs.end();
   const bool is_list = known && spec->kind == OptionKind::kSizes;
   if (known && !is_list && !value.is_scalar()) {
@@ -141,7 +141,7 @@ std::vector<std::string> yaml_ids(const std::filesystem::path& directory, std::s
   for (const auto& file : files) {
     if (file.path().extension() == ".yaml") ids.push_back(file.path().stem().string());
   }
-  std::sort(ids.begin(), ids.end());
+  std::ranges::sort(ids);
   return ids;
 }
 

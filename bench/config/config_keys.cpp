@@ -63,14 +63,14 @@ bool has_few_ranks(const Node& root) {
   if (!ranks || detail::is_all(*ranks)) return true;
   const auto few = [](const Node& node) { return node.as_integer() <= kMaxImplicitRunRanks; };
   if (!ranks->is_list()) return few(*ranks);
-  return std::all_of(ranks->as_list().begin(), ranks->as_list().end(), few);
+  return std::ranges::all_of(ranks->as_list(), few);
 }
 
 bool has_only_profiles(const Node& root) {
   const Node workloads = root.at("workloads");
-  return workloads.is_list() &&
-         std::all_of(workloads.as_list().begin(), workloads.as_list().end(),
-                     [](const Node& entry) { return entry.is_map() && entry.find("profile"); });
+  return workloads.is_list() && std::ranges::all_of(workloads.as_list(), [](const Node& entry) {
+           return entry.is_map() && entry.find("profile");
+         });
 }
 
 // Returns whether the config has all that this command needs, even if it was written for the other.
@@ -88,7 +88,7 @@ std::vector<std::string> keys_only_for(ConfigReader reader, const Node& root) {
   const Keys& own = own_keys(reader);
   Keys found;
   for (const auto& [key, value] : root.as_map()) {
-    if (std::find(own.begin(), own.end(), key.text()) != own.end()) found.push_back(key.text());
+    if (std::ranges::contains(own, key.text())) found.push_back(key.text());
   }
   return found;
 }
@@ -98,7 +98,7 @@ void check_config_keys(ConfigReader reader, const Node& root) {
   Keys all{"name",         "description", "workloads",    "strategies",  "compressors", "ranks",
            "accumulation", "grad_dtype",  "min_backward", "min_latency", "ratio_of"};
   for (const ConfigReader owner : {reader, other_than(reader)}) {
-    all.insert(all.end(), own_keys(owner).begin(), own_keys(owner).end());
+    all.append_range(own_keys(owner));
   }
   root.allow_keys(all);
   if (reader == ConfigReader::kRun) return;

@@ -19,7 +19,7 @@ constexpr std::int64_t kMaxTokens = 1 << 20;
 // Returns the id of a built-in model, a name on the hub, or the path of a Hugging Face config.
 std::string read_model(const Node& model, const std::filesystem::path& directory,
                        const std::vector<std::string>& ids) {
-  if (!model.text().empty() && std::ranges::count(ids, as_id(model.text())) == 0) {
+  if (!model.text().empty() && !std::ranges::contains(ids, as_id(model.text()))) {
     if (shapes_file(directory / model.text())) return existing_file(model, directory).string();
     if (const auto config = hugging_face_config(directory / model.text())) {
       return config->lexically_normal().string();
@@ -50,7 +50,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     node.fail("expected exactly one of the keys model, profile, file in a workload");
   }
   if (model) workload.model = read_model(*model, directory, vocabulary.models);
-  const bool is_built_in = std::ranges::count(vocabulary.models, workload.model) > 0;
+  const bool is_built_in = std::ranges::contains(vocabulary.models, workload.model);
   const std::string path = file ? existing_file(*file, directory).string() : workload.model;
   const auto shapes = is_built_in ? std::nullopt : shapes_file(path);
   if (model || shapes) {
@@ -232,12 +232,12 @@ std::string read_name(const Node& node) {
   const std::string name = node.as_string();
   constexpr std::size_t kLongest = 100;
   const bool fits = !name.empty() && name.size() <= kLongest && name.front() != '.' &&
-                    std::all_of(name.begin(), name.end(),
-                                [](char c) {
-                                  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                                         (c >= '0' && c <= '9') || c == '.' || c == '_' ||
-                                         c == '-' || static_cast<unsigned char>(c) >= 0x80;
-                                }) &&
+                    std::ranges::all_of(name,
+                                        [](char c) {
+                                          return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+                                                 (c >= '0' && c <= '9') || c == '.' || c == '_' ||
+                                                 c == '-' || static_cast<unsigned char>(c) >= 0x80;
+                                        }) &&
                     excerpt(name, kLongest) == name;
   if (!fits) {
     node.fail(
@@ -271,7 +271,7 @@ std::vector<ChoiceConfig> read_strategies(const Node& node, const std::filesyste
     }
     for (const std::string& id : all) {
       const ChoiceConfig plain{id, options_for_comparison(known.at(id), {})};
-      if (std::count(listed.complete.begin(), listed.complete.end(), plain) == 0) {
+      if (!std::ranges::contains(listed.complete, plain)) {
         strategies.push_back({id, {}});
       }
     }

@@ -48,7 +48,7 @@ auto with_location(const Node& node, const std::string& prefix, const Function& 
 template <typename Value>
 void reject_repeated(const std::vector<Value>& values, const Value& value,
                      const std::vector<Node>& nodes, std::string_view what) {
-  const auto before = std::find(values.begin(), values.end(), value);
+  const auto before = std::ranges::find(values, value);
   if (before == values.end()) return;
   const auto index = static_cast<std::size_t>(before - values.begin());
   nodes[values.size()].fail(

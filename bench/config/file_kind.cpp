@@ -56,8 +56,7 @@ std::string kind_of_file(const Node& root) {
   }
   if (root.find("traceEvents")) return "trace";
   const auto has = [&](std::initializer_list<const char*> keys) {
-    return std::any_of(keys.begin(), keys.end(),
-                       [&](const char* key) { return root.find(key).has_value(); });
+    return std::ranges::any_of(keys, [&](const char* key) { return root.find(key).has_value(); });
   };
   if (has({"model_type", "architectures", "_class_name", "architecture", "peft_type"}) &&
       !has({"tensors", "workloads"}))

@@ -178,7 +178,7 @@ bool applies_to_command(const OtherName& entry, std::span<const CommandFlag> fla
   if (flag == flags.end()) return false;
   if (!entry.advice.empty()) return true;
   const bool takes_value = space == std::string_view::npos || flag->choices.empty() ||
-                           std::ranges::count(flag->choices, entry.flag.substr(space + 1)) > 0;
+                           std::ranges::contains(flag->choices, entry.flag.substr(space + 1));
   return takes_value && !flag->is_used_up;
 }
 
@@ -272,7 +272,7 @@ std::string command_hint(std::string_view typed, std::span<const std::string> co
   const std::string id = as_id(typed);
   for (const OtherCommand& entry : kOtherCommands) {
     const std::string_view command = entry.words.substr(0, entry.words.find(' '));
-    if (lists(entry.typed, id) && std::ranges::count(commands, command) > 0)
+    if (lists(entry.typed, id) && std::ranges::contains(commands, command))
       return did_you_mean("", entry.words);
   }
   const std::string meant = mistyped(id, {commands.begin(), commands.end()});
@@ -281,7 +281,7 @@ std::string command_hint(std::string_view typed, std::span<const std::string> co
 
 std::string key_hint(std::string_view typed, std::span<const std::string> keys) {
   const OtherName* entry = entry_for(
-      as_id(typed), [&](const OtherName& one) { return std::ranges::count(keys, one.key) > 0; });
+      as_id(typed), [&](const OtherName& one) { return std::ranges::contains(keys, one.key); });
   if (entry == nullptr) return "";
   return entry->advice.empty() ? did_you_mean("", entry->key)
                                : ": " + std::string(entry->advice) + ".";

@@ -297,7 +297,7 @@ ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& mac
   if (!compressors.empty()) config.compressors = compressors;
   // `--compressor` may have replaced a compressor, and the stored config must be valid.
   std::erase_if(config.strategies_by_compressor, [&](const auto& pair) {
-    return std::ranges::count(config.compressors, pair.first, &ChoiceConfig::id) == 0;
+    return !std::ranges::contains(config.compressors, pair.first, &ChoiceConfig::id);
   });
   return {std::move(config), std::move(notes)};
 }

@@ -170,7 +170,7 @@ std::map<std::string, std::vector<ChoiceConfig>> detail::read_strategies_by_comp
   for (const auto& [id, specs] : vocabulary.compressors) ids.push_back(id);
   for (const auto& [key, value] : node->as_map()) {
     const std::string id = one_of(key, "compressor", ids);
-    if (std::ranges::count(compressors, id, &ChoiceConfig::id) == 0)
+    if (!std::ranges::contains(compressors, id, &ChoiceConfig::id))
       key.fail(fmt::format("'{}' is not in `compressors`: add it there, or leave it out here", id));
     if (lists.contains(id)) key.fail(fmt::format("'{}' is given twice; keep one of them", id));
     lists[id] = read_strategies(value, directory, vocabulary);
@@ -337,7 +337,7 @@ RatioRule detail::read_ratio_rule(const Node& root) {
 bool names_all_strategies(const Node& root) {
   const Node node = root.at("strategies");
   if (!node.is_list()) return detail::is_all(node);
-  return std::any_of(node.as_list().begin(), node.as_list().end(), detail::is_all);
+  return std::ranges::any_of(node.as_list(), detail::is_all);
 }
 
 RunRequest run_settings_from(const Node& root, const std::filesystem::path& source,

@@ -18,9 +18,8 @@ constexpr double kMaxGbps = 1e9;
 constexpr int kMaxAccumulation = 1'000'000;
 
 std::size_t count_models(const SimulateConfig& config) {
-  return static_cast<std::size_t>(
-      std::count_if(config.workloads.begin(), config.workloads.end(),
-                    [](const WorkloadConfig& workload) { return !workload.model.empty(); }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      config.workloads, [](const WorkloadConfig& workload) { return !workload.model.empty(); }));
 }
 
 void read_accelerators(const Node& root, const std::filesystem::path& directory,
@@ -289,7 +288,7 @@ nlohmann::json to_json(const SimulateConfig& config) {
     object["accelerators"] = config.accelerators;
   }
   for (const auto& [id, strategies] : config.strategies_by_compressor) {
-    if (std::ranges::count(config.compressors, id, &ChoiceConfig::id) > 0)
+    if (std::ranges::contains(config.compressors, id, &ChoiceConfig::id))
       object["strategies_by_compressor"][id] = detail::json_list(strategies, detail::choice_json);
   }
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
@@ -359,7 +358,7 @@ void check(const MeasuredSteps& measured) {
 
 DataParallelism implied_parallelism(const std::vector<ChoiceConfig>& strategies) {
   const auto sharded = std::ranges::count(strategies, "fsdp", &ChoiceConfig::id);
-  const bool has_plain = std::ranges::count(strategies, ChoiceConfig{"fsdp", {}}) > 0;
+  const bool has_plain = std::ranges::contains(strategies, ChoiceConfig{"fsdp", {}});
   return sharded > 0 && (sharded == std::ssize(strategies) || !has_plain) ? DataParallelism::kFsdp
                                                                           : DataParallelism::kDdp;
 }

@@ -48,7 +48,7 @@ CompressorSpec compressor_spec(const std::string& id, const Options& given,
   try {
     options = resolve(compressor_options(id), given);
   } catch (const InputError& error) {
-    if (std::find(compressor_ids().begin(), compressor_ids().end(), id) == compressor_ids().end()) {
+    if (!std::ranges::contains(compressor_ids(), id)) {
       throw;
     }
     throw InputError(fmt::format("compressor '{}': {}", id, error.what()));

@@ -196,7 +196,7 @@ const std::vector<CompressorRow>& compressor_table() {
   static const std::vector<CompressorRow> kRows = [] {
     std::vector<CompressorRow> rows;
     for (const auto& part : {all_reducing_rows(), sparsifier_rows(), gathering_quantizer_rows()}) {
-      rows.insert(rows.end(), part.begin(), part.end());
+      rows.append_range(part);
     }
     return rows;
   }();

@@ -29,7 +29,7 @@ bool is_launcher_variable(std::string_view name) {
                                          "ALPS_",
                                          "HOROVOD_LOCAL_",
                                          "HOROVOD_CROSS_"};
-  return std::ranges::count(kNames, name) > 0 ||
+  return std::ranges::contains(kNames, name) ||
          std::ranges::any_of(kPrefixes, [&](auto prefix) { return name.starts_with(prefix); });
 }
 

@@ -12,7 +12,7 @@ namespace mergewise {
 double median(std::span<const double> samples) {
   MERGEWISE_CHECK(!samples.empty(), "a median needs samples");
   std::vector<double> sorted(samples.begin(), samples.end());
-  std::sort(sorted.begin(), sorted.end());
+  std::ranges::sort(sorted);
   const double below = sorted[(sorted.size() - 1) / 2];
   const double above = sorted[sorted.size() / 2];
   return below + (above - below) / 2;  // rounds exactly like an interpolated quantile

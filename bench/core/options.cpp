@@ -46,7 +46,7 @@ std::string expected_text(const OptionSpec& spec) {
 }
 
 bool is_choice(const OptionSpec& spec, const std::string& word) {
-  return std::find(spec.choices.begin(), spec.choices.end(), word) != spec.choices.end();
+  return std::ranges::contains(spec.choices, word);
 }
 
 }  // namespace
@@ -103,9 +103,8 @@ Options resolve(std::span<const OptionSpec> specs, const Options& given) {
   Options resolved;
   for (const OptionSpec& spec : specs) resolved.set(spec.name, spec.default_value);
   for (const auto& [name, value] : given.values()) {
-    const auto spec = std::find_if(
-        specs.begin(), specs.end(),
-        [&wanted = name](const OptionSpec& candidate) { return candidate.name == wanted; });
+    const auto spec = std::ranges::find_if(
+        specs, [&wanted = name](const OptionSpec& candidate) { return candidate.name == wanted; });
     if (spec == specs.end()) {
       std::vector<std::string> names;
       for (const OptionSpec& candidate : specs) names.push_back(candidate.name);

@@ -87,7 +87,7 @@ void narrow_to_fit(TableColumns& columns) {
   std::vector<double> harms;
   for (const TableColumn& column : columns) harms.push_back(harm(column));
   while (total_of(columns, &TableColumn::width) > output_columns()) {
-    const auto least = std::min_element(harms.begin(), harms.end());
+    const auto least = std::ranges::min_element(harms);
     if (*least == kNever) break;
     TableColumn& column = columns[static_cast<std::size_t>(least - harms.begin())];
     column.width = std::min(column.width - 1, output_columns());
@@ -109,7 +109,7 @@ std::string row_text(const TableColumns& columns, std::size_t row) {
   }
   std::string text;
   const auto overflows = [&](const std::string& part) { return part.size() > columns[0].width; };
-  if (columns.size() > 1 && std::any_of(cells[0].begin(), cells[0].end(), overflows)) {
+  if (columns.size() > 1 && std::ranges::any_of(cells[0], overflows)) {
     text = join(std::exchange(cells[0], {}), "\n") + "\n";
   }
   for (std::size_t part = 0; part < height; ++part) {
@@ -144,8 +144,7 @@ std::string table_text(TableColumns columns, std::size_t repeated) {
   for (std::size_t row = 0; row < below.size(); ++row) {
     const auto is_empty = [&](const TableColumn& column) { return column.cells[row].empty(); };
     const auto others = std::span(columns).subspan(repeated);
-    if (repeated > 0 && below[row].empty() && std::all_of(others.begin(), others.end(), is_empty))
-      continue;
+    if (repeated > 0 && below[row].empty() && std::ranges::all_of(others, is_empty)) continue;
     text += row_text(columns, row);
     if (below[row].empty()) continue;
     const std::size_t room = output_columns() - kIndent;
@@ -226,7 +225,7 @@ std::string format_table(const std::vector<std::string>& header,
   last.kind = last_column;
   if (last_column == LastColumn::kRemarks && columns.size() > 1) {
     last.narrowest = header.back().size();
-    const bool unused = std::count(last.cells.begin(), last.cells.end(), "") == std::ssize(rows);
+    const bool unused = std::ranges::count(last.cells, "") == std::ssize(rows);
     if (unused && total_of(columns, &TableColumn::width) > output_columns()) columns.pop_back();
   }
   const bool fits = total_of(columns, &TableColumn::narrowest) <= output_columns();

@@ -16,7 +16,7 @@ namespace {
 // Levenshtein distance, one row of the table at a time.
 std::size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);
-  std::iota(row.begin(), row.end(), std::size_t{0});
+  std::ranges::iota(row, std::size_t{0});
   for (std::size_t i = 0; i < a.size(); ++i) {
     std::size_t diagonal = row[0];
     row[0] = i + 1;
@@ -126,7 +126,7 @@ std::string shell_word(const std::string& text) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
            std::string_view("_-+=.,/:").contains(c);
   };
-  if (!text.empty() && std::all_of(text.begin(), text.end(), plain)) return text;
+  if (!text.empty() && std::ranges::all_of(text, plain)) return text;
   std::string quoted = "'";
   for (const char c : text) quoted += c == '\'' ? "'\\''" : std::string(1, c);
   return quoted + "'";
@@ -140,7 +140,7 @@ std::string as_id(std::string_view word) {
 }
 
 std::string spelled_as(std::string_view word, std::span<const std::string> choices) {
-  if (std::find(choices.begin(), choices.end(), word) != choices.end()) return std::string(word);
+  if (std::ranges::contains(choices, word)) return std::string(word);
   const std::string id = as_id(word);
   for (const std::string& choice : choices) {
     if (as_id(choice) == id) return choice;

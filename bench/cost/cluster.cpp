@@ -36,7 +36,7 @@ CollectiveCost lower_envelope(const Lines& lines) {
   Lines needed;
   for (const LinearCost& line : lines) {
     const auto beats = [&](const LinearCost& other) { return dominates(other, line); };
-    if (std::any_of(needed.begin(), needed.end(), beats)) continue;
+    if (std::ranges::any_of(needed, beats)) continue;
     std::erase_if(needed, [&](const LinearCost& other) { return dominates(line, other); });
     needed.push_back(line);
   }
@@ -144,8 +144,8 @@ CollectiveCosts published(const Cluster& cluster, int ranks) {
                         find(Collective::kAllToAll, cluster.all_to_all)};
   if (costs == CollectiveCosts{}) {
     const bool exchanges = !cluster.all_to_all.empty() ||
-                           std::ranges::count(cluster.measurements, Collective::kAllToAll,
-                                              &Measurement::collective) > 0;
+                           std::ranges::contains(cluster.measurements, Collective::kAllToAll,
+                                                 &Measurement::collective);
     throw InputError(fmt::format(
         "cluster '{}' has no published costs between {} GPUs, expected a number that it has: "
         "all-reduce {}; all-gather {}; reduce-scatter {}{}",

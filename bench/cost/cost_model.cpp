@@ -110,11 +110,10 @@ void CostModel::add_to(std::span<Nanoseconds> times, std::span<const double> siz
 bool CostModel::is_zero() const {
   if (linear() != nullptr) return line_ == LinearCost{};
   if (const BestOfCost* best = best_of()) {
-    return std::any_of(best->lines.begin(), best->lines.end(),
-                       [](const LinearCost& line) { return line == LinearCost{}; });
+    return std::ranges::any_of(best->lines,
+                               [](const LinearCost& line) { return line == LinearCost{}; });
   }
-  return std::all_of(segments_.begin(), segments_.end(),
-                     [](const Segment& segment) { return segment.ns == 0; });
+  return std::ranges::all_of(segments_, [](const Segment& segment) { return segment.ns == 0; });
 }
 
 }  // namespace mergewise

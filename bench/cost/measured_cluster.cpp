@@ -44,8 +44,8 @@ const Measurement& nearest_measurement(const Cluster& cluster, Collective collec
                       std::max(one.ranks, ranks) / static_cast<double>(std::min(one.ranks, ranks)),
                       one.collective != collective, -one.ranks);
   };
-  return *std::min_element(
-      cluster.measurements.begin(), cluster.measurements.end(),
+  return *std::ranges::min_element(
+      cluster.measurements,
       [&](const Measurement& a, const Measurement& b) { return distance(a) < distance(b); });
 }
 

@@ -123,8 +123,8 @@ const char* CollectiveCost::planning_variant() const {
 CompressorSpec compressor_of(const Profile& profile, std::uint64_t run_seed) {
   Options options = profile.compressor_options;
   const std::vector<OptionSpec>& known = compressor_options(profile.compressor);
-  const bool sparse = std::any_of(known.begin(), known.end(),
-                                  [](const OptionSpec& option) { return option.name == kDensity; });
+  const bool sparse =
+      std::ranges::any_of(known, [](const OptionSpec& option) { return option.name == kDensity; });
   if (sparse) options.set(kDensity, profile.density);
   return compressor_spec(profile.compressor, options, run_seed);
 }

@@ -71,7 +71,7 @@ CostModel read_model(const Node& node, const Words& also = {}) {
   if (form == "linear") keys.insert(keys.end(), {"a_ns", "b_ns_per_byte"});
   if (form == "measured") keys.emplace_back("points");
   if (form == "best_of") keys.emplace_back("lines");
-  keys.insert(keys.end(), also.begin(), also.end());
+  keys.append_range(also);
   node.allow_keys(keys);
   if (form == "measured") return read_points(node.at("points"));
   if (form == "best_of") return read_lines(node.at("lines"));
@@ -374,7 +374,7 @@ void note_unknown_keys(const Node& root, Profile& profile) {
                            "find_unused_parameters"};
   for (const auto& [key, value] : root.as_map()) {
     const std::string& name = key.text();
-    if (std::find(kKeys.begin(), kKeys.end(), name) != kKeys.end()) continue;
+    if (std::ranges::contains(kKeys, name)) continue;
     const std::string hint = nearest(name, kKeys);
     profile.notes.push_back(
         fmt::format("{}: key '{}' does not belong to a profile and is ignored{}", key.where(), name,

@@ -66,7 +66,7 @@ class SegmentBoundaries {
       ranges.push_back({runs_[begin], runs_[end]});
       end = begin;
     }
-    std::reverse(ranges.begin(), ranges.end());
+    std::ranges::reverse(ranges);
     return ranges;
   }
 
@@ -135,7 +135,7 @@ CostModel SegmentedFit::cost() const {
 SegmentedFit fit_segments(MeasuredPoints points, int most) {
   MERGEWISE_CHECK(most >= 1, "a fit has a segment");
   const LinearCost line = fit_line(points).line;
-  std::sort(points.begin(), points.end());
+  std::ranges::sort(points);
   const SegmentBoundaries boundaries(points, static_cast<std::size_t>(most));
   std::size_t chosen = 1;
   double best_criterion = criterion(loss_of(points, line), points.size(), 1);

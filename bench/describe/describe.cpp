@@ -10,7 +10,6 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <numeric>
 
 namespace mergewise {
 namespace {
@@ -28,9 +27,9 @@ Bytes parameter_bytes(const Model& model, const Layer& layer) {
 Bytes activation_bytes(const Layer& layer) { return kFloatBytes * layer.outputs(); }
 
 Bytes total_activation_bytes(const Model& model) {
-  return std::accumulate(
-      model.layers.begin(), model.layers.end(), Bytes{0},
-      [](Bytes sum, const Layer& layer) { return sum + activation_bytes(layer); });
+  return std::ranges::fold_left(model.layers, Bytes{0}, [](Bytes sum, const Layer& layer) {
+    return sum + activation_bytes(layer);
+  });
 }
 
 // Strips the layer's name from a tensor's name, so that "fc.weight" is "weight" in the row of "fc".

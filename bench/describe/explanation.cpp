@@ -103,10 +103,9 @@ std::string boundaries_text(const std::vector<std::vector<std::string>>& rows) {
 std::string legend(const Decisions& decisions) {
   std::string text;
   for (const Symbol& symbol : kSymbols) {
-    const bool used =
-        std::any_of(decisions.begin(), decisions.end(), [&](const Decision& decision) {
-          return decision.left.contains(symbol.text) || decision.right.contains(symbol.text);
-        });
+    const bool used = std::ranges::any_of(decisions, [&](const Decision& decision) {
+      return decision.left.contains(symbol.text) || decision.right.contains(symbol.text);
+    });
     if (used) text += fmt::format("  {}\n", symbol.meaning);
   }
   return text;

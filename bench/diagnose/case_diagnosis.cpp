@@ -179,9 +179,8 @@ void diagnose_cases(std::span<CaseRecord> cases, const std::map<std::string, Pro
     const auto found = profiles.find(record.set.profile);
     if (found == profiles.end() || !has_timeline(record, simulated)) continue;
     auto& sets = jobs[key_of(record.job)];
-    auto set = std::find_if(sets.begin(), sets.end(), [&](const CasesOfProfile& known) {
-      return known.profile == &found->second;
-    });
+    auto set = std::ranges::find_if(
+        sets, [&](const CasesOfProfile& known) { return known.profile == &found->second; });
     if (set == sets.end()) set = sets.insert(set, {&found->second, {}, {}});
     set->cases.push_back(&record);
   }

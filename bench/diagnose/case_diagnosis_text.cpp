@@ -72,8 +72,8 @@ std::vector<std::vector<NamedCase>> diagnosed_sets(std::span<const CaseRecord> c
       set.push_back(
           {rows[i].label + (is_swept(cases[i]) ? " " + cases[i].choice.sweep : ""), &cases[i]});
     }
-    std::stable_sort(set.begin(), set.end(),
-                     [&](const NamedCase& a, const NamedCase& b) { return time(a) < time(b); });
+    std::ranges::stable_sort(
+        set, [&](const NamedCase& a, const NamedCase& b) { return time(a) < time(b); });
     if (!set.empty()) sets.push_back(std::move(set));
   }
   return sets;
@@ -99,7 +99,7 @@ std::string causes_table(const std::vector<NamedCase>& set) {
     const auto occurs = [&](const NamedCase& named) {
       return named.at("causes_ns").at(name_of(cause)) > 0;
     };
-    if (std::none_of(set.begin(), set.end(), occurs)) continue;
+    if (std::ranges::none_of(set, occurs)) continue;
     header.emplace_back(words_for(cause));
     for (std::size_t i = 0; i < set.size(); ++i) {
       rows[i].push_back(milliseconds(set[i].at("causes_ns").at(name_of(cause))));

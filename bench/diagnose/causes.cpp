@@ -28,7 +28,7 @@ bool begins_earlier(const Stall& a, const Stall& b) { return a.begin < b.begin; 
 
 // Where candidates overlap, the one that began first keeps the time.
 std::vector<Stall> made_disjoint(std::vector<Stall> candidates) {
-  std::stable_sort(candidates.begin(), candidates.end(), begins_earlier);
+  std::ranges::stable_sort(candidates, begins_earlier);
   std::vector<Stall> disjoint;
   for (Stall next : candidates) {
     if (!disjoint.empty()) next.begin = std::max(next.begin, disjoint.back().end);
@@ -117,8 +117,7 @@ TimeRange tail_of(const RankStep& step) {
 }
 
 Cause Exposure::largest() const {
-  return *std::max_element(kCauses.begin(), kCauses.end(),
-                           [this](Cause a, Cause b) { return of(a) < of(b); });
+  return *std::ranges::max_element(kCauses, [this](Cause a, Cause b) { return of(a) < of(b); });
 }
 
 Exposure explain_exposed(const RankStep& step, std::vector<TimeRange> exposed) {
@@ -129,7 +128,7 @@ Exposure explain_exposed(const RankStep& step, std::vector<TimeRange> exposed) {
     claim(std::move(candidates), open, exposure.stalls);
   }
   for (const auto& [begin, end] : open) exposure.stalls.push_back({Cause::kNotStarted, begin, end});
-  std::sort(exposure.stalls.begin(), exposure.stalls.end(), begins_earlier);
+  std::ranges::sort(exposure.stalls, begins_earlier);
   for (const Stall& stall : exposure.stalls) {
     exposure.by_cause[static_cast<std::size_t>(stall.cause)] += stall.end - stall.begin;
   }

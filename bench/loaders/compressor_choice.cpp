@@ -47,14 +47,13 @@ const std::vector<CompressorEntry>& compressors() {
 }
 
 bool compresses(const std::vector<ChoiceConfig>& compressors) {
-  return std::any_of(compressors.begin(), compressors.end(),
-                     [](const ChoiceConfig& choice) { return choice.id != "none"; });
+  return std::ranges::any_of(compressors,
+                             [](const ChoiceConfig& choice) { return choice.id != "none"; });
 }
 
 bool any_in_two_rounds(const std::vector<ChoiceConfig>& compressors) {
-  return std::any_of(compressors.begin(), compressors.end(), [](const ChoiceConfig& choice) {
-    return compressor_row(choice.id).bits != 0;
-  });
+  return std::ranges::any_of(
+      compressors, [](const ChoiceConfig& choice) { return compressor_row(choice.id).bits != 0; });
 }
 
 std::string label_of(const ChoiceConfig& compressor) {
@@ -79,9 +78,9 @@ void reject_other_separator(const std::string& word) {
   const std::size_t end = word.find_first_of(":=(@ ");
   if (end == std::string::npos) return;
   const std::string id = spelled_as(word.substr(0, end), compressor_ids());
-  if (std::ranges::count(compressor_ids(), id) == 0) return;
+  if (!std::ranges::contains(compressor_ids(), id)) return;
   const auto& options = compressor_options(id);
-  const bool has_density = std::ranges::count(options, "density", &OptionSpec::name) > 0;
+  const bool has_density = std::ranges::contains(options, "density", &OptionSpec::name);
   throw InputError(
       fmt::format("compressor '{}': expected a comma before each option, as in --compressor {},{}",
                   excerpt(word), id, has_density ? "density=0.01" : "NAME=VALUE"));
@@ -116,9 +115,9 @@ std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& text
     const ChoiceConfig given = parse_compressor(text);
     const std::size_t before = parsed.size();
     for (const ChoiceConfig& entry : overridden_entries(given, listed)) {
-      if (std::ranges::count(parsed, completed(entry), completed) == 0) parsed.push_back(entry);
+      if (!std::ranges::contains(parsed, completed(entry), completed)) parsed.push_back(entry);
     }
-    if (parsed.size() == before && std::ranges::count(typed, completed(given)) > 0) {
+    if (parsed.size() == before && std::ranges::contains(typed, completed(given))) {
       throw InputError(
           fmt::format("--compressor {}: this compressor is given twice; keep one of them", text));
     }
@@ -137,8 +136,7 @@ std::vector<ChoiceConfig> parse_compressors(const std::vector<std::string>& text
 }
 
 bool names_all(const std::vector<std::string>& texts) {
-  return std::any_of(texts.begin(), texts.end(),
-                     [](const std::string& text) { return as_id(text) == "all"; });
+  return std::ranges::any_of(texts, [](const std::string& text) { return as_id(text) == "all"; });
 }
 
 std::vector<ChoiceConfig> compressors_for(DType grad_dtype, std::vector<ChoiceConfig> compressors,
@@ -148,7 +146,7 @@ std::vector<ChoiceConfig> compressors_for(DType grad_dtype, std::vector<ChoiceCo
     return choice.id == "fp16" || choice.id == "bf16";
   };
   if (all) std::erase_if(compressors, halves);
-  const auto found = std::find_if(compressors.begin(), compressors.end(), halves);
+  const auto found = std::ranges::find_if(compressors, halves);
   if (found == compressors.end()) return compressors;
   throw InputError(
       fmt::format("{}: compressor '{}' saves nothing of {} gradients, which have 16 bits already: "

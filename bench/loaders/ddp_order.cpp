@@ -31,9 +31,9 @@ std::vector<Nanoseconds> ready_times(const Profile& profile) {
 
 TensorList ddp_order(const Profile& profile, bool find_unused) {
   TensorList order(profile.tensors.size());
-  std::iota(order.begin(), order.end(), 0);
+  std::ranges::iota(order, 0);
   if (find_unused && knows_registration(profile)) {
-    std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
+    std::ranges::sort(order, [&](std::size_t a, std::size_t b) {
       return std::pair(profile.tensors[b].registered, a) <
              std::pair(profile.tensors[a].registered, b);
     });
@@ -43,7 +43,7 @@ TensorList ddp_order(const Profile& profile, bool find_unused) {
 
 Profile in_order(const Profile& profile, const TensorList& order) {
   const bool has_unused = std::ranges::any_of(profile.tensors, &ProfileTensor::unused);
-  if (!has_unused && std::is_sorted(order.begin(), order.end())) return profile;
+  if (!has_unused && std::ranges::is_sorted(order)) return profile;
   const std::vector<Nanoseconds> ready = ready_times(profile);
   Profile ordered = profile;
   Nanoseconds latest = 0;
@@ -56,8 +56,8 @@ Profile in_order(const Profile& profile, const TensorList& order) {
 }
 
 bool knows_registration(const Profile& profile) {
-  return std::all_of(profile.tensors.begin(), profile.tensors.end(),
-                     [](const ProfileTensor& tensor) { return tensor.registered.has_value(); });
+  return std::ranges::all_of(
+      profile.tensors, [](const ProfileTensor& tensor) { return tensor.registered.has_value(); });
 }
 
 Profile in_ddp_order(const Profile& profile, bool find_unused) {

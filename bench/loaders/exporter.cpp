@@ -113,7 +113,7 @@ std::vector<std::string> exporter_command() {
 
 void exec_exporter(const std::vector<std::string>& arguments) {
   std::vector<std::string> words = exporter_command();
-  words.insert(words.end(), arguments.begin(), arguments.end());
+  words.append_range(arguments);
   ::execvp(words[0].c_str(), argv_of(words).data());
   reject_exporter(fmt::format("{} ({})", words[0], std::strerror(errno)));
 }
@@ -123,7 +123,7 @@ ExporterAnswer ask_exporter(const std::vector<std::string>& request,
   constexpr std::size_t kLongestQuote = 200;
   std::vector<std::string> words = exporter_command();
   words.emplace_back("__request");
-  words.insert(words.end(), request.begin(), request.end());
+  words.append_range(request);
   using Kind = ChildResult::Kind;
   const ChildResult child = run_program_as_child(
       words, {.deadline = now() + std::chrono::nanoseconds(kExporterTimeout).count(), .log = log});

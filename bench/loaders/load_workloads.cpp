@@ -16,8 +16,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
-#include <numeric>
 #include <set>
 #include <utility>
 
@@ -207,7 +207,7 @@ std::vector<bool> LoadedWorkload::vectors() const {
 
 Bytes LoadedWorkload::total_bytes() const {
   const auto bytes = tensor_bytes();
-  return std::accumulate(bytes.begin(), bytes.end(), Bytes{0});
+  return std::ranges::fold_left(bytes, Bytes{0}, std::plus());
 }
 
 std::vector<LoadedWorkload> load_workloads(const RunRequest& request) {
@@ -294,7 +294,7 @@ std::vector<std::string> notes_on(const RunConfig& config, const LoadedWorkload&
       trained += tensor.unused ? 0 : tensor.bytes / element;
     notes.push_back(fmt::format("{} of {} parameters are trained", trained, trainable + frozen));
   }
-  notes.insert(notes.end(), loaded.workload.assumptions.begin(), loaded.workload.assumptions.end());
+  notes.append_range(loaded.workload.assumptions);
   const auto has_given_cost = [&](const ChoiceConfig& choice) {
     return loaded.profile.compressors.contains(choice.id);
   };

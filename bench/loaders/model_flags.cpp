@@ -53,7 +53,7 @@ WorkloadConfig workload_of(const std::string& model, const ModelFlags& flags) {
   WorkloadConfig workload{model, flags.batch, flags.image_size, flags.sequence_length,
                           {},    {},          flags.arithmetic, flags.lora};
   const std::vector<std::string> ids = model_ids();
-  const bool is_built_in = model.empty() || std::ranges::count(ids, as_id(model)) > 0;
+  const bool is_built_in = model.empty() || std::ranges::contains(ids, as_id(model));
   const auto path = is_built_in ? "" : std::filesystem::absolute(model).lexically_normal();
   if (!is_built_in && shapes_file(path)) {
     workload.model = path.string();

@@ -95,7 +95,7 @@ std::vector<std::size_t> order_in(const Node& list, const std::vector<std::size_
     sent[bucket] = true;
     order.push_back(bucket);
   }
-  if (const auto missing = std::find(sent.begin(), sent.end(), false); missing != sent.end())
+  if (const auto missing = std::ranges::find(sent, false); missing != sent.end())
     list.fail(fmt::format("bucket {} is never sent, {}", missing - sent.begin(), expected));
   return order;
 }
@@ -185,7 +185,7 @@ Options options_of_plan_file(const ChoiceConfig& choice, const std::vector<Choic
   const std::filesystem::path file = plan_file_of(choice);
   if (file.empty() || choice.options.values().size() > 1)
     throw InputError("strategy 'plan' takes a file and no other option: write --option file=FILE");
-  const auto namesakes = std::count_if(all.begin(), all.end(), [&](const ChoiceConfig& other) {
+  const auto namesakes = std::ranges::count_if(all, [&](const ChoiceConfig& other) {
     return plan_file_of(other).filename() == file.filename();
   });
   const Node root = parse_file(file, kDataLimits);
@@ -211,7 +211,7 @@ std::vector<std::string> notes_on_plan_keys(const Node& root) {
   if (has_zero_waits(root)) notes.push_back(fmt::format("{}: {}", root.where(), kZeroWaitsLeftOut));
   for (const auto& [key, value] : root.as_map()) {
     const std::string meant = nearest(as_id(key.text()), known);
-    if (meant.empty() || meant == key.text() || std::ranges::count(ignored, key.text()) > 0)
+    if (meant.empty() || meant == key.text() || std::ranges::contains(ignored, key.text()))
       continue;
     notes.push_back(
         fmt::format("{}: key '{}' does not belong to a plan and is ignored (did you mean '{}'?)",

@@ -92,7 +92,7 @@ bool suits_training(const MergePlan& plan, bool compressed) {
   const auto when_ready = [](const Group& bucket) {
     return std::holds_alternative<WhenReady>(bucket.release);
   };
-  return !plan.chunking && std::all_of(plan.groups.begin(), plan.groups.end(), when_ready);
+  return !plan.chunking && std::ranges::all_of(plan.groups, when_ready);
 }
 
 }  // namespace mergewise

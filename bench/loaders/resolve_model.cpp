@@ -78,7 +78,7 @@ ResolvedModel resolve_config(const std::filesystem::path& config, const Workload
 
 ResolvedModel resolve_anew(const WorkloadConfig& workload) {
   const std::string& name = workload.model;
-  if (std::ranges::count(model_ids(), as_id(name)) > 0)
+  if (std::ranges::contains(model_ids(), as_id(name)))
     return workload.lora > 0 ? by_export(as_id(name), workload) : without_export(name, workload);
   if (const auto config = hugging_face_config(name)) return resolve_config(*config, workload);
   if (is_hub_name(name)) {

@@ -38,7 +38,7 @@ FoundConfig find_config(const std::string& name) {
   const std::vector<std::string> ids = yaml_ids(configs_directory(), "config");
   const std::string id =
       spelled_as(name.ends_with(".yaml") ? name.substr(0, name.rfind('.')) : name, ids);
-  const bool shipped = std::find(ids.begin(), ids.end(), id) != ids.end();
+  const bool shipped = std::ranges::contains(ids, id);
   std::error_code ignored;
   for (const std::string& here : {name, name + ".yaml"}) {
     if (!std::filesystem::exists(here, ignored) || std::filesystem::is_directory(here, ignored))
@@ -50,7 +50,7 @@ FoundConfig find_config(const std::string& name) {
     return {.file = configs_directory() / (id + ".yaml"), .notes = {}, .is_shipped = true};
   if (std::filesystem::exists(name, ignored))
     return {name, {}};  // Its reader says that it is a directory.
-  if (std::ranges::count(model_ids(), spelled_as(name, model_ids())) > 0)
+  if (std::ranges::contains(model_ids(), spelled_as(name, model_ids())))
     throw InputError(fmt::format("'{0}' is a model, expected a config: write --model {0}", name));
   throw InputError(fmt::format("{}: cannot open the file, which does not exist; {}", name,
                                unknown_name("built-in config", id, ids)));

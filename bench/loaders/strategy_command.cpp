@@ -37,7 +37,7 @@ void check_command_name(const std::string& name, const std::vector<StrategyComma
   std::erase_if(taken, extends_robust);  // Users' commands had these names before strategies did.
   taken.insert(taken.end(), {kGivenPlan, "all"});
   for (const StrategyCommand& command : earlier) taken.push_back(as_id(command.name));
-  if (std::ranges::count(taken, as_id(name)) > 0)
+  if (std::ranges::contains(taken, as_id(name)))
     throw InputError(fmt::format(
         "--strategy-command: another strategy is called '{}': choose another name", name));
 }

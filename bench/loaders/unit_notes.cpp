@@ -20,7 +20,7 @@ bool looks_like_bytes(const std::string& caps, const std::vector<ProfileTensor>&
   const std::vector<Bytes> sizes = parse_size_list(caps, "option 'caps'");
   Bytes total = 0;
   for (const ProfileTensor& tensor : tensors) total += tensor.bytes;
-  return *std::min_element(sizes.begin(), sizes.end()) > std::max(total, 1023 * kMebibyte);
+  return *std::ranges::min_element(sizes) > std::max(total, 1023 * kMebibyte);
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ ConfigVocabulary vocabulary() {
     std::vector<std::string> ids;
     for (const CompressorEntry& entry : compressors()) ids.push_back(entry.id);
     for (const auto& [id, cost] : node.as_map()) {
-      if (std::ranges::count(ids, id.text()) == 0)
+      if (!std::ranges::contains(ids, id.text()))
         id.fail(unknown_name("compressor", id.text(), ids));
     }
     return to_json(costs).value("compressors", nlohmann::json::object()).dump();

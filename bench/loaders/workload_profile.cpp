@@ -28,8 +28,8 @@ Profile times_of(const Workload& workload) {
 Profile make_profile(const Workload& workload, int ranks, const CollectiveCosts& costs) {
   Profile profile = times_of(workload);
   set_costs(profile, ranks, costs);
-  const bool sends = std::any_of(profile.tensors.begin(), profile.tensors.end(),
-                                 [](const ProfileTensor& tensor) { return tensor.bytes > 0; });
+  const bool sends = std::ranges::any_of(
+      profile.tensors, [](const ProfileTensor& tensor) { return tensor.bytes > 0; });
   if (ranks > 1 && sends) return profile;
   CollectiveCost free;
   free.isolated = CostModel();

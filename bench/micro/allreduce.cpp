@@ -123,7 +123,7 @@ struct Spread {
 };
 
 Spread spread_of(std::vector<double> values) {
-  std::sort(values.begin(), values.end());
+  std::ranges::sort(values);
   const double last = static_cast<double>(values.size() - 1);
   const auto at = [&](double quantile) {
     return values[static_cast<std::size_t>(std::lround(std::clamp(quantile, 0.0, 1.0) * last))];

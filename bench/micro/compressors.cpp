@@ -19,7 +19,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <numeric>
 #include <random>
 #include <span>
 #include <string>
@@ -43,7 +42,7 @@ const std::vector<float>& gradient() {
     std::mt19937_64 random(1);
     std::normal_distribution<float> normal;
     const std::vector<std::size_t> sizes = resnet_50_sizes();
-    std::vector<float> made(std::accumulate(sizes.begin(), sizes.end(), std::size_t{0}));
+    std::vector<float> made(std::ranges::fold_left(sizes, std::size_t{0}, std::plus()));
     for (float& value : made) value = normal(random);
     return made;
   }();
@@ -64,7 +63,7 @@ void copy(benchmark::State& state) {
   const std::vector<float>& from = normal_values();
   std::vector<float> to(kElements);
   for (auto _ : state) {
-    std::copy(from.begin(), from.end(), to.begin());
+    std::ranges::copy(from, to.begin());
     benchmark::ClobberMemory();
   }
   count_bytes(state, 8);
@@ -108,8 +107,8 @@ void nth_element(benchmark::State& state) {
   const std::vector<float>& values = normal_values();
   std::vector<float> magnitudes(kElements);
   for (auto _ : state) {
-    std::transform(values.begin(), values.end(), magnitudes.begin(),
-                   [](float value) { return std::fabs(value); });
+    std::ranges::transform(values, magnitudes.begin(),
+                           [](float value) { return std::fabs(value); });
     std::nth_element(magnitudes.begin(), magnitudes.begin() + (kSelected - 1), magnitudes.end(),
                      std::greater<>());
     benchmark::DoNotOptimize(magnitudes[kSelected - 1]);

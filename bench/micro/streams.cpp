@@ -35,7 +35,7 @@ class Times {
     durations_.push_back(static_cast<double>(duration));
   }
   void report(benchmark::State& state) {
-    std::sort(durations_.begin(), durations_.end());
+    std::ranges::sort(durations_);
     state.counters["median_us"] = at(0.5) / 1e3;
     state.counters["p95_us"] = at(0.95) / 1e3;
   }

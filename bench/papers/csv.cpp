@@ -65,8 +65,7 @@ std::vector<CsvField> CsvRows::next() {
     std::vector<CsvField> fields{read_field()};
     while (take(separator_)) fields.push_back(read_field());
     take_line_end();
-    if (std::any_of(fields.begin(), fields.end(),
-                    [](const CsvField& field) { return !field.text.empty(); }))
+    if (std::ranges::any_of(fields, [](const CsvField& field) { return !field.text.empty(); }))
       return fields;
   }
   return {};

@@ -28,7 +28,7 @@ class Problem {
   Problem(const Profile& compute, Nanoseconds single, Nanoseconds wfbp)
       : profile_(compute), single_(single), wfbp_(wfbp) {
     std::vector<std::size_t> all(profile_.tensors.size());
-    std::iota(all.begin(), all.end(), std::size_t{1});
+    std::ranges::iota(all, std::size_t{1});
     layer_wise_ = plan_from_ends("wfbp", all);
     together_ = plan_from_ends("single", {profile_.tensors.size()});
     for (const ProfileTensor& tensor : profile_.tensors)

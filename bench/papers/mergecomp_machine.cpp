@@ -9,7 +9,7 @@
 
 #include <algorithm>
 #include <cmath>
-#include <numeric>
+#include <functional>
 
 namespace mergewise {
 
@@ -74,7 +74,7 @@ void MergecompMachine::fit_operation(const Node& model) {
       const std::vector<double> found = errors(model.as_string());
       if (found.empty())
         model.fail("expected a model that has published bars with an FP32 baseline");
-      error_by_us[tried] = std::accumulate(found.begin(), found.end(), 0.0);
+      error_by_us[tried] = std::ranges::fold_left(found, 0.0, std::plus());
     }
     best = std::ranges::min_element(error_by_us, {}, [](const auto& known) {
              return known.second;

@@ -34,7 +34,7 @@ PaperConfig::PaperConfig(const std::string& id, const std::filesystem::path& dir
     name.fail(fmt::format("'{}', expected the file's name '{}'", excerpt(name.as_string()), id));
   }
   std::vector<std::string> all{"schema", "name", "title", "source", "assumptions", "claims"};
-  all.insert(all.end(), keys.begin(), keys.end());
+  all.append_range(keys);
   root_.allow_keys(all);
 }
 

@@ -31,9 +31,9 @@ const std::vector<std::string>& column_names() {
 // Returns the canonical name of a column, or "" for an unknown column.
 std::string column_of(const CsvField& field) {
   std::string name = as_id(field.text);
-  std::replace(name.begin(), name.end(), ' ', '_');
+  std::ranges::replace(name, ' ', '_');
   if (name == "nodes") return "gpus";
-  return std::count(column_names().begin(), column_names().end(), name) > 0 ? name : "";
+  return std::ranges::contains(column_names(), name) ? name : "";
 }
 
 // Returns a reader that starts at the header. The header is the line, among the first few, that has
@@ -49,9 +49,8 @@ CsvRows from_header(std::string_view text, const std::string& name) {
     for (CsvRows& rows : readers) {
       const CsvRows before = rows;
       const std::vector<CsvField> fields = rows.next();
-      const auto named = std::count_if(fields.begin(), fields.end(), [](const CsvField& field) {
-        return !column_of(field).empty();
-      });
+      const auto named = std::ranges::count_if(
+          fields, [](const CsvField& field) { return !column_of(field).empty(); });
       if (named > max_named) best = before;
       max_named = std::max(max_named, named);
     }
@@ -73,7 +72,7 @@ bool is_markdown_header(const std::vector<CsvField>& fields) {
 }
 
 bool is_markdown_rule(const std::vector<CsvField>& fields) {
-  return std::all_of(fields.begin(), fields.end(), [](const CsvField& field) {
+  return std::ranges::all_of(fields, [](const CsvField& field) {
     return field.text.find_first_not_of(":-") == std::string::npos;
   });
 }
@@ -100,7 +99,7 @@ constexpr std::array<Modeled, 3> kModeled{{{"single", "BSP-A2A", &PublishedRates
 
 // Returns the method's index in kModeled, or kModeled.size() if it is not modeled.
 std::size_t rank_of(const std::string& method) {
-  const auto found = std::find_if(kModeled.begin(), kModeled.end(), [&](const Modeled& modeled) {
+  const auto found = std::ranges::find_if(kModeled, [&](const Modeled& modeled) {
     return as_id(method) == modeled.id || as_id(method) == as_id(modeled.published);
   });
   return static_cast<std::size_t>(found - kModeled.begin());

@@ -93,7 +93,7 @@ void add_borrowed_rates(const std::vector<PublishedRates>& cases,
         "modeled method, that of {} is taken.",
         published.model, published.batch, published.network.empty() ? "" : " on ",
         published.network, published.one_gpu_from);
-    if (std::find(sentences.begin(), sentences.end(), sentence) == sentences.end()) {
+    if (!std::ranges::contains(sentences, sentence)) {
       sentences.push_back(std::move(sentence));
     }
   }
@@ -185,9 +185,8 @@ std::vector<FigureTable> tables_of(const std::vector<RatePrediction>& prediction
   fits.notes = {
       "Two equations, two unknowns: where both are met, that is no test of the performance model.",
       "Amplification: by how many times a relative error of the measurements grows in a and b."};
-  const bool authors =
-      std::any_of(predictions.begin(), predictions.end(),
-                  [](const RatePrediction& p) { return p.authors_plan.has_value(); });
+  const bool authors = std::ranges::any_of(
+      predictions, [](const RatePrediction& p) { return p.authors_plan.has_value(); });
   FigureTable rates{title + ": MG-WFBP, published and predicted", rate_columns(authors), {}};
   for (const RatePrediction& prediction : predictions) {
     fits.rows.push_back(fit_row(prediction));
@@ -222,7 +221,7 @@ ErrorSummary errors_of(const std::vector<RatePrediction>& predictions, WhichPlan
   summary.cases = errors.size();
   if (errors.empty()) return summary;
   summary.median = median(errors);
-  summary.largest = *std::max_element(errors.begin(), errors.end());
+  summary.largest = *std::ranges::max_element(errors);
   return summary;
 }
 

@@ -101,15 +101,14 @@ FigureTable detail_table(const std::vector<Case>& cases) {
 /// for each cluster.
 FigureTable summary_table(const std::vector<Case>& cases) {
   FigureTable table{"", {{"network", "", 0}, {"compressor", "", 0}, {"message", "MB", 2}}, {}};
-  const int max_ranks =
-      std::max_element(cases.begin(), cases.end(), [](const Case& a, const Case& b) {
-        return a.ranks < b.ranks;
-      })->ranks;
+  const int max_ranks = std::ranges::max_element(cases, [](const Case& a, const Case& b) {
+                          return a.ranks < b.ranks;
+                        })->ranks;
   table.title = fmt::format("Merged compared with layer by layer, {} GPUs", max_ranks);
   std::vector<std::string> clusters;
   for (const Case& entry : cases) {
     if (entry.ranks != max_ranks) continue;
-    if (std::find(clusters.begin(), clusters.end(), entry.cluster) == clusters.end()) {
+    if (!std::ranges::contains(clusters, entry.cluster)) {
       clusters.push_back(entry.cluster);
       for (const char* name : {"layer by layer", "merged"}) {
         table.columns.push_back({fmt::format("{}: {}", entry.cluster, name), "ms", 1});
@@ -117,7 +116,7 @@ FigureTable summary_table(const std::vector<Case>& cases) {
       table.columns.push_back({"faster", "x", 2});
       table.columns.push_back({"scaling", "%", 1});
     }
-    auto row = std::find_if(table.rows.begin(), table.rows.end(), [&](const auto& cells) {
+    auto row = std::ranges::find_if(table.rows, [&](const auto& cells) {
       return cells[0] == Cell(entry.model_name) && cells[1] == Cell(entry.compressor);
     });
     if (row == table.rows.end()) {

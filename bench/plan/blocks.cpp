@@ -15,8 +15,8 @@ std::string_view block_of(std::string_view name, bool numbered) {
   for (std::size_t begin = 0; begin < name.size();) {
     const std::size_t end = std::min(name.find('.', begin), name.size());
     const std::string_view part = name.substr(begin, end - begin);
-    const bool found = numbered ? std::all_of(part.begin(), part.end(), is_decimal_digit)
-                                : std::any_of(part.begin(), part.end(), is_decimal_digit);
+    const bool found = numbered ? std::ranges::all_of(part, is_decimal_digit)
+                                : std::ranges::any_of(part, is_decimal_digit);
     if (found && !part.empty()) return name.substr(0, end);
     begin = end + 1;
   }
@@ -24,8 +24,8 @@ std::string_view block_of(std::string_view name, bool numbered) {
 }
 
 bool has_numbered_blocks(const std::vector<ProfileTensor>& tensors) {
-  return std::any_of(tensors.begin(), tensors.end(),
-                     [](const ProfileTensor& one) { return !block_of(one.name, true).empty(); });
+  return std::ranges::any_of(
+      tensors, [](const ProfileTensor& one) { return !block_of(one.name, true).empty(); });
 }
 
 }  // namespace

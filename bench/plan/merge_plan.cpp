@@ -159,7 +159,7 @@ const char* name_of(GradientSync sync) {
 std::optional<DType> gathered_dtype(const MergePlan& plan, DType gradients) {
   if (plan.sharding) return plan.sharding->param_dtype;
   const bool scatters =
-      std::ranges::count(plan.groups, Collective::kReduceScatter, &Group::collective) > 0;
+      std::ranges::contains(plan.groups, Collective::kReduceScatter, &Group::collective);
   if (!scatters && !plan.zero_waits) return std::nullopt;
   return plan.gather_dtype.value_or(gradients);
 }
@@ -288,7 +288,7 @@ std::size_t tensors_before_sending(const MergePlan& plan, const Group& bucket) {
 std::vector<std::size_t> in_ready_order(const MergePlan& plan, std::size_t first,
                                         std::size_t last) {
   std::vector<std::size_t> indices(last - first);
-  std::iota(indices.begin(), indices.end(), first);
+  std::ranges::iota(indices, first);
   const auto begin = [&](std::size_t index) { return plan.groups[index].begin; };
   if (!std::ranges::is_sorted(indices, {}, begin)) std::ranges::stable_sort(indices, {}, begin);
   return indices;

@@ -33,7 +33,7 @@ Release release_from(const nlohmann::json& release) {
 
 /// Returns whether all buckets use the same collective and are sent as soon as they are ready.
 bool is_simple(const MergePlan& plan) {
-  return std::all_of(plan.groups.begin(), plan.groups.end(), [&](const Group& group) {
+  return std::ranges::all_of(plan.groups, [&](const Group& group) {
     return std::holds_alternative<WhenReady>(group.release) &&
            group.collective == plan.groups.front().collective;
   });

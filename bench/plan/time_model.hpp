@@ -107,7 +107,7 @@ class TimeModel {
   }
   /// Returns whether the tensor's parameter is trainable but gets no gradient.
   [[nodiscard]] bool is_unused(std::size_t tensor) const { return unused_[tensor]; }
-  [[nodiscard]] bool has_unused_tensors() const { return std::ranges::count(unused_, true) > 0; }
+  [[nodiscard]] bool has_unused_tensors() const { return std::ranges::contains(unused_, true); }
   /// Returns the costs of HSDP with this many ranks in a replica, or nullptr if there are none.
   [[nodiscard]] const MeshCosts* mesh(int shard_ranks) const;
   /// These two functions return the profile's members of the same names.

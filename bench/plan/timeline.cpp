@@ -208,7 +208,7 @@ Timeline predict(const TimeModel& model, const MergePlan& plan) {
   }
   timeline.compute_ns +=
       model.accumulating() + model.forward() + model.ready(model.tensor_count() - 1);
-  timeline.spans.insert(timeline.spans.end(), unpacking.begin(), unpacking.end());
+  timeline.spans.append_range(unpacking);
   timeline.exposed_ns = exposed_time(timeline.spans);
   append_update(timeline, update_time(model, plan), true);
   return timeline;

@@ -88,7 +88,7 @@ std::vector<PlanComparison> compare_plans(std::span<const CaseRecord> cases) {
   for (std::size_t i = 0; i < cases.size(); ++i) {
     if (!is_timed(cases[i])) continue;
     std::vector<CaseIndices>& plans = jobs[key_of(cases[i].job)];
-    const auto same = std::find_if(plans.begin(), plans.end(), [&](const CaseIndices& plan) {
+    const auto same = std::ranges::find_if(plans, [&](const CaseIndices& plan) {
       return ran_same_plan(cases[plan.front()], cases[i]);
     });
     (same == plans.end() ? plans.emplace_back() : *same).push_back(i);

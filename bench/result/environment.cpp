@@ -91,8 +91,8 @@ bool is_setting(std::string_view name) {
                                                       "CUDA_", "OMP_", "UCX_",      "OPENBLAS_"};
   if (names_a_secret(name)) return false;
   return name == "SLURM_JOB_ID" || name == "NVIDIA_TF32_OVERRIDE" ||
-         std::any_of(kPrefixes.begin(), kPrefixes.end(),
-                     [&](std::string_view prefix) { return name.starts_with(prefix); });
+         std::ranges::any_of(kPrefixes,
+                             [&](std::string_view prefix) { return name.starts_with(prefix); });
 }
 
 int usable_cpu_count() {

@@ -32,7 +32,7 @@ void add_config_facts(json& facts, json config) {
     }
   }
   for (const auto& [key, value] : config.items()) {
-    if (std::ranges::count(kIrrelevantKeys, key) == 0 && !value.is_null())
+    if (!std::ranges::contains(kIrrelevantKeys, key) && !value.is_null())
       facts[std::string(kConfigFact) + key] = value;
   }
 }
@@ -63,7 +63,7 @@ bool steers_nothing(std::string_view name) {
   // These look like those, but choose NCCL's routes and settings, or a process's share of a GPU.
   constexpr std::string_view kSteering[]{"CUDA_MPS_ACTIVE_THREAD_PERCENTAGE", "NCCL_CONF_FILE",
                                          "NCCL_GRAPH_FILE", "NCCL_TOPO_FILE"};
-  if (std::ranges::count(kSteering, name) > 0) return false;
+  if (std::ranges::contains(kSteering, name)) return false;
   return std::ranges::any_of(kBeginnings, [&](auto text) { return name.starts_with(text); }) ||
          std::ranges::any_of(kEndings, [&](auto text) { return name.ends_with(text); });
 }

@@ -91,7 +91,7 @@ void Flags::add(const Flags& others) {
 
 void Flags::remove(Flag flag) { std::erase(names_, name_of(flag)); }
 
-bool Flags::has(Flag flag) const { return std::ranges::count(names_, name_of(flag)) > 0; }
+bool Flags::has(Flag flag) const { return std::ranges::contains(names_, name_of(flag)); }
 
 bool Flags::has_any(std::initializer_list<Flag> flags) const {
   return std::ranges::any_of(flags, [this](Flag flag) { return has(flag); });

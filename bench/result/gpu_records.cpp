@@ -72,7 +72,7 @@ void from_json(const nlohmann::json& in, GpuClocks& clocks) {
             .power_limit_mw = number("power_limit_w", 1e3),
             .readings = in.at("readings")};
   for (const auto& [bit, name] : kThrottleReasons) {
-    if (std::ranges::count(names, name) > 0) clocks.events |= bit;
+    if (std::ranges::contains(names, name)) clocks.events |= bit;
   }
 }
 

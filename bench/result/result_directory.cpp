@@ -60,7 +60,7 @@ void remove_backups(std::vector<fs::path>& backups) {
 }  // namespace
 
 bool has_measurements(const std::vector<CaseRecord>& cases) {
-  return std::any_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
+  return std::ranges::any_of(cases, [](const CaseRecord& record) {
     return !record.timed.samples_ns.empty() || record.outcome.status == CaseStatus::kOk ||
            record.outcome.status == CaseStatus::kFailed;
   });
@@ -81,13 +81,13 @@ std::string all_skipped_text(const Result& result, const fs::path& older,
 }
 
 std::ptrdiff_t count_partial(const std::vector<CaseRecord>& cases) {
-  return std::count_if(cases.begin(), cases.end(), [](const CaseRecord& record) {
+  return std::ranges::count_if(cases, [](const CaseRecord& record) {
     return record.outcome.status == CaseStatus::kPartial;
   });
 }
 
 bool all_fine(const std::vector<CaseRecord>& cases) {
-  return std::all_of(cases.begin(), cases.end(), [](const CaseRecord& record) {
+  return std::ranges::all_of(cases, [](const CaseRecord& record) {
     return record.outcome.status == CaseStatus::kOk ||
            record.outcome.status == CaseStatus::kSkipped;
   });
@@ -108,7 +108,7 @@ std::vector<fs::path> back_up_with_timestamp(std::vector<fs::path> files) {
   const auto taken = [&](const fs::path& file) {
     return fs::exists(backup_path(file)) && !is_backed_up(file);
   };
-  for (int number = 2; std::any_of(files.begin(), files.end(), taken); ++number) {
+  for (int number = 2; std::ranges::any_of(files, taken); ++number) {
     suffix = fmt::format("{}-{}", time, number);
   }
   std::vector<fs::path> backups;

@@ -94,8 +94,8 @@ std::optional<RunDifference> difference_of_models(const char* words, const json&
 std::optional<RunDifference> difference_of_kinds(const char* words, const json& before,
                                                  const json& now, double tolerance) {
   const auto find_unmatched = [&](const json& kinds, const json& known) {
-    return std::find_if(kinds.begin(), kinds.end(), [&](const json& a) {
-      return std::none_of(known.begin(), known.end(), [&](const json& b) {
+    return std::ranges::find_if(kinds, [&](const json& a) {
+      return std::ranges::none_of(known, [&](const json& b) {
         return a == b || (a.is_number() && b.is_number() &&
                           std::abs(a.get<double>() / b.get<double>() - 1) <= tolerance);
       });

@@ -114,7 +114,7 @@ json read_chrome_events(const std::filesystem::path& file) {
   const json trace = json::parse(std::ifstream(file), nullptr, false);
   if (!trace.contains("traceEvents")) return nullptr;
   const json& events = trace["traceEvents"];
-  const bool ours = std::all_of(events.begin(), events.end(), [](const json& event) {
+  const bool ours = std::ranges::all_of(events, [](const json& event) {
     return event.contains("pid") && event["pid"].is_number_integer();
   });
   return ours ? events : json();

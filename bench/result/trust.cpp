@@ -23,14 +23,13 @@ TimedCases with_flag(TimedCases cases, Flag flag) {
 }
 
 bool any_stopped_by(const TimedCases& cases, std::string_view reason) {
-  return std::any_of(cases.begin(), cases.end(), [reason](const CaseRecord* record) {
-    return record->timed.stopped == reason;
-  });
+  return std::ranges::any_of(
+      cases, [reason](const CaseRecord* record) { return record->timed.stopped == reason; });
 }
 
 std::string sample_count_text(const TimedCases& cases) {
   const auto [fewest, largest] =
-      std::minmax_element(cases.begin(), cases.end(), [](const CaseRecord* a, const CaseRecord* b) {
+      std::ranges::minmax_element(cases, [](const CaseRecord* a, const CaseRecord* b) {
         return a->timed.summary->count < b->timed.summary->count;
       });
   const std::size_t low = (*fewest)->timed.summary->count;

@@ -242,7 +242,7 @@ PrintedTable print_table(const ScreenTable& table, std::size_t width, FootnoteNu
   PrintedTable printed{table.title.empty() ? "" : wrap_lines(table.title + "\n", width)};
   printed.text += header_text(layout);
   for (const PlacedColumn& placed : layout.columns)
-    printed.terms.insert(placed.column->terms.begin(), placed.column->terms.end());
+    printed.terms.insert_range(placed.column->terms);
   if (layout.bar > 0) printed.terms.insert(Term::kBar);
   for (const RowGroup& group : table.groups) {
     if (&group != &table.groups.front()) printed.text += "\n";

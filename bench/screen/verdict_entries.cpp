@@ -74,7 +74,7 @@ class EntryWriter {
 
  private:
   [[nodiscard]] bool is_baseline(std::size_t index) const {
-    return std::ranges::count(baselines_, index) > 0;
+    return std::ranges::contains(baselines_, index);
   }
 
   // Returns the cases that a strategy's figure comes from.

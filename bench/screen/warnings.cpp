@@ -249,7 +249,7 @@ std::string other_compressor_costs(const Result& result) {
   for (const CaseRecord& record : result.cases) {
     const bool has_given_costs =
         record.timed.compression && result.profiles.contains(record.set.profile) &&
-        std::ranges::count(result.calibrations, record.set.profile, &Calibration::profile) == 0;
+        !std::ranges::contains(result.calibrations, record.set.profile, &Calibration::profile);
     if (!has_given_costs) continue;
     const auto missed =
         missed_compressor_cost(record, result.profiles.at(record.set.profile), copies);

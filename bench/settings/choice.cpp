@@ -141,7 +141,7 @@ struct Chooser {
     // A riskier setting that saves a little more does not take its place: less certainty about the
     // gain would then give more loss.
     const bool gain_may_be_an_error =
-        training.has_unsure_compute && std::ranges::count(lossy, safest) > 0 &&
+        training.has_unsure_compute && std::ranges::contains(lossy, safest) &&
         all[safest].step_ns > (1 - kMinLossyGain) * all[lossless].step_ns;
     return gain_may_be_an_error ? lossless : safest;
   }

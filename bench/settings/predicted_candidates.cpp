@@ -107,7 +107,7 @@ std::vector<Candidate> predicted_candidates(const TimeModel& model, const std::s
   std::vector<Candidate> found;
   const auto add_as_is = [&](const std::vector<Bytes>& caps) {
     const BucketEnds ends = ends_of(model, {caps, current.find_unused});
-    if (std::ranges::count(found, ends, &Candidate::ends) > 0) return;
+    if (std::ranges::contains(found, ends, &Candidate::ends)) return;
     found.push_back(
         {.setting = DdpSetting{caps, current.find_unused, compressor, model.checkpointing()},
          .ends = ends,

@@ -9,7 +9,7 @@ namespace mergewise {
 
 std::vector<TimeRange> union_of(std::vector<TimeRange> ranges) {
   std::erase_if(ranges, [](const TimeRange& s) { return !(s.first < s.second); });
-  std::sort(ranges.begin(), ranges.end());
+  std::ranges::sort(ranges);
   std::vector<TimeRange> disjoint;
   for (const TimeRange& range : ranges) {
     if (!disjoint.empty() && range.first <= disjoint.back().second) {

@@ -39,7 +39,7 @@ class FlagValues {
   [[nodiscard]] bool is_on(const std::string& name) const {
     const std::vector<std::string> off{"0", "f", "n", "false", "no", "off"};
     const auto value = find(name);
-    return value && std::ranges::count(off, as_id(*value)) == 0;
+    return value && !std::ranges::contains(off, as_id(*value));
   }
 
   // Returns the index of the flag's value among the choices, or nothing without the flag.
@@ -98,7 +98,7 @@ LibraryFlags initialize_library(const std::string& program, const std::vector<st
   // The library keeps a pointer to the program's name.
   static std::vector<std::string> words;
   words = {program};
-  words.insert(words.end(), flags.begin(), flags.end());
+  words.append_range(flags);
   // Only selected_by() applies the filter, since the library's expressions depend on its build.
   words.push_back(fmt::format("{}filter=.", kPrefix));
   std::vector<char*> argv = argv_of(words);

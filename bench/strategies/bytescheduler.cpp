@@ -37,7 +37,7 @@ std::vector<Collective> Bytescheduler::do_collectives(const TimeModel& model) co
 MergePlan Bytescheduler::do_plan(const Task& task) const {
   const std::size_t count = task.model.tensor_count();
   std::vector<std::size_t> ends(count);
-  std::iota(ends.begin(), ends.end(), std::size_t{1});
+  std::ranges::iota(ends, std::size_t{1});
   MergePlan plan = plan_from_ends(id(), ends);
   for (Group& group : plan.groups) group.release = BeforeForward{};
   plan.chunking = Chunking{task.options.integer("partition"), task.options.integer("credit")};

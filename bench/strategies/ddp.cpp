@@ -32,7 +32,7 @@ std::vector<std::size_t> fill_buckets(const TimeModel& model, const std::vector<
     ends.push_back(border);
     bucket = 0;
   }
-  if (from_the_end) std::reverse(ends.begin(), ends.end());
+  if (from_the_end) std::ranges::reverse(ends);
   ends.push_back(count);
   return ends;
 }
@@ -115,8 +115,7 @@ MergePlan Ddp::do_plan(const Task& task) const {
         detail::by_cap(border, bucket, caps[cap], name_of_cap(task.options, cap)));
   };
   const std::vector<std::size_t> ends = fill_buckets(model, caps, from_the_end, explain);
-  if (from_the_end && task.decisions != nullptr)
-    std::reverse(task.decisions->begin(), task.decisions->end());
+  if (from_the_end && task.decisions != nullptr) std::ranges::reverse(*task.decisions);
   return plan_from_ends(id(), ends, model.collective());
 }
 

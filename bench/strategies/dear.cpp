@@ -42,7 +42,7 @@ std::vector<std::size_t> bucket_begins(const TimeModel& model, Bytes cap,
          .why = merged ? "the layer fits below the cap" : "the layer would reach the cap"});
   }
   begins.push_back(0);
-  if (decisions != nullptr) std::reverse(decisions->begin(), decisions->end());
+  if (decisions != nullptr) std::ranges::reverse(*decisions);
   return begins;
 }
 

@@ -28,7 +28,7 @@ Decisions explain_by_toggling(const TimeModel& model, const std::vector<std::siz
   const bool all = model.tensor_count() <= kMaxExplained;
   const Nanoseconds planned = predict_iteration(model, ends);
   for (std::size_t border = 1; border < model.tensor_count(); ++border) {
-    const auto place = std::lower_bound(ends.begin(), ends.end(), border);
+    const auto place = std::ranges::lower_bound(ends, border);
     const bool merged = *place != border;
     if (merged && !all) continue;
     std::vector<std::size_t> toggled = ends;

@@ -28,7 +28,7 @@ void explain_units(const std::vector<std::size_t>& ends, const char* unit, Decis
   for (std::size_t border = 1; border < ends.back(); ++border) {
     Decision decision;
     decision.border = border;
-    decision.merged = !std::binary_search(ends.begin(), ends.end(), border);
+    decision.merged = !std::ranges::binary_search(ends, border);
     decision.why = decision.merged ? fmt::format("both tensors are in one {}", unit)
                                    : fmt::format("a {} ends here", unit);
     decisions.push_back(std::move(decision));

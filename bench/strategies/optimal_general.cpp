@@ -117,8 +117,7 @@ Nanoseconds distance(const Times& a, const Times& b) {
 /// neighbours.
 void relax(std::vector<Times>& front, std::size_t keep) {
   if (front.size() <= keep) return;
-  std::sort(front.begin(), front.end(),
-            [](const Times& a, const Times& b) { return a.sent < b.sent; });
+  std::ranges::sort(front, [](const Times& a, const Times& b) { return a.sent < b.sent; });
   while (front.size() > keep) {
     std::size_t nearest = 0;
     Nanoseconds shortest = kNever;
@@ -281,7 +280,7 @@ void Search::try_point(const Point& candidate, std::size_t i, std::size_t keep) 
 }
 
 void Search::shorten(std::vector<Point>& front, std::size_t keep) {
-  std::sort(front.begin(), front.end(), [](const Point& a, const Point& b) {
+  std::ranges::sort(front, [](const Point& a, const Point& b) {
     return std::tie(a.bound, a.boundary, a.point) < std::tie(b.bound, b.boundary, b.point);
   });
   if (front.size() <= keep) return;
@@ -299,7 +298,7 @@ void Search::take(const Point& point) {
     i = last->boundary;
     last = &fronts_[i][last->point];
   }
-  std::reverse(ends.begin(), ends.end());
+  std::ranges::reverse(ends);
 }
 
 std::vector<std::size_t> search_ends(const TimeModel& model, std::size_t sample_size,

@@ -10,7 +10,7 @@ namespace mergewise {
 MergePlan Wfbp::do_plan(const Task& task) const {
   const TimeModel& model = task.model;
   std::vector<std::size_t> ends(model.tensor_count());
-  std::iota(ends.begin(), ends.end(), std::size_t{1});
+  std::ranges::iota(ends, std::size_t{1});
   if (task.decisions != nullptr) {
     *task.decisions = explain_by_toggling(model, ends);
     for (Decision& border : *task.decisions) {

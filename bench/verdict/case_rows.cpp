@@ -283,7 +283,7 @@ std::string markdown_matrix(std::span<const CaseRecord> cases, const Profiles& p
       markdown_line(std::vector<std::string>(header.size(), "---"));
   for (const StepMatrix::References& references : matrix.references) {
     for (const StepMatrix::Line& line : matrix.lines) {
-      if (std::ranges::count(references.compressors, line.compressor) == 0) continue;
+      if (!std::ranges::contains(references.compressors, line.compressor)) continue;
       std::vector<std::string> cells{markdown_text(line.label), markdown_text(line.compressor)};
       for (const auto index : line.cases) cells.push_back(matrix_cell(verdict, index));
       text += markdown_line(cells);

@@ -177,7 +177,7 @@ void add_leading_groups(Headline& headline, const StepEvidence& evidence,
   for (const ClusterRanking& ranking : verdict.clusters) {
     if (evidence.cases()[ranking.first_case].set.compressor != headline.compressor) continue;
     for (const ClusterEntry& entry : ranking.entries) {
-      if (entry.place != 1U || std::ranges::count(headline.leaders, entry.label, label_of_case) > 0)
+      if (entry.place != 1U || std::ranges::contains(headline.leaders, entry.label, label_of_case))
         continue;
       headline.leaders.push_back(entry.cases.front());
       headline.standing = Standing::kTie;
@@ -188,11 +188,10 @@ void add_leading_groups(Headline& headline, const StepEvidence& evidence,
 std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& rankings) {
   std::vector<std::string> compressors;
   for (const JobRanking& ranking : rankings) {
-    if (!ranking.rows.empty() && std::ranges::count(compressors, ranking.compressor) == 0)
+    if (!ranking.rows.empty() && !std::ranges::contains(compressors, ranking.compressor))
       compressors.push_back(ranking.compressor);
   }
-  std::stable_partition(compressors.begin(), compressors.end(),
-                        [](const std::string& id) { return id == "none"; });
+  std::ranges::stable_partition(compressors, [](const std::string& id) { return id == "none"; });
   return compressors;
 }
 

@@ -80,9 +80,8 @@ std::optional<std::size_t> find_baseline(const StepEvidence& evidence, const Job
   const auto cases = evidence.cases();
   CaseList defaults = ranking.cases;
   std::erase_if(defaults, [&](std::size_t i) { return !is_default_ddp(cases[i].choice); });
-  std::stable_partition(defaults.begin(), defaults.end(), [&](std::size_t i) {
-    return !cases[i].choice.options.is_word("unit", "layer");
-  });
+  std::ranges::stable_partition(
+      defaults, [&](std::size_t i) { return !cases[i].choice.options.is_word("unit", "layer"); });
   for (const std::size_t i : defaults) {
     if (ranking.row_of(i) != nullptr) return i;
     if (cases[i].outcome.status != CaseStatus::kSkipped || cases[i].planned.plan.groups.empty())

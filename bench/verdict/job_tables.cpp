@@ -75,7 +75,7 @@ std::vector<std::string> common_remarks(std::span<const TableLine> lines) {
     const std::vector<std::string> own = remarks_of(line);
     if (timed++ == 0) common = own;
     std::erase_if(common,
-                  [&](const std::string& remark) { return std::ranges::count(own, remark) == 0; });
+                  [&](const std::string& remark) { return !std::ranges::contains(own, remark); });
   }
   if (timed < 2) common.clear();
   return common;
@@ -137,7 +137,7 @@ std::string time_table(const JobTable& table, std::vector<std::string> said) {
   if (table.lines.empty()) return "";
   std::vector<std::string> own = common_remarks(table.lines);
   for (const std::string& remark : said) std::erase(own, remark);
-  said.insert(said.end(), own.begin(), own.end());
+  said.append_range(own);
   const std::vector<TimeColumn> columns = time_columns(table);
   std::vector<std::vector<std::string>> rows;
   for (const TableLine& line : table.lines) {

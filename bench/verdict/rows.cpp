@@ -97,7 +97,7 @@ bool extends_published_rule(const CaseChoice& choice) {
 
 // `shown` are the case's options as a label would have them.
 Options options_beyond_label(const CaseChoice& choice, const CaseRow& row, Options shown) {
-  const bool is_built_in = std::ranges::count(strategy_ids(), choice.strategy) > 0;
+  const bool is_built_in = std::ranges::contains(strategy_ids(), choice.strategy);
   if (!is_built_in || row.replaces_built_in) return {};
   const Options defaults = resolve(make_strategy(choice.strategy)->options(), {});
   const Options named = choice.named_options.value_or(choice.options);

@@ -76,7 +76,7 @@ std::vector<std::string> common_flags(const StrategyVerdict& verdict) {
   for (const JobRanking& ranking : verdict.rankings) {
     for (const RankedCase& row : ranking.rows) {
       std::erase_if(common, [&](const std::string& flag) {
-        return std::ranges::count(verdict.rows[row.index].flags.names(), flag) == 0;
+        return !std::ranges::contains(verdict.rows[row.index].flags.names(), flag);
       });
     }
   }

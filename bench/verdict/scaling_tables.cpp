@@ -46,7 +46,7 @@ void add_point(ScalingGrid& grid, const CaseRecord& record, std::size_t job) {
     return known.name == own.name && known.rate_and_latency == own.rate_and_latency;
   });
   if (network == grid.networks.end()) network = grid.networks.insert(network, own);
-  if (std::ranges::count(network->points, job, &ScalingGrid::Point::job) > 0) return;
+  if (std::ranges::contains(network->points, job, &ScalingGrid::Point::job)) return;
   network->points.push_back(
       {.ranks = record.job.ranks, .running_ranks = record.job.running_ranks, .job = job});
   std::ranges::stable_sort(network->points, {}, &ScalingGrid::Point::ranks);

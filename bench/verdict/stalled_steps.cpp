@@ -4,7 +4,7 @@
 #include "bench/result/trust.hpp"
 
 #include <algorithm>
-#include <numeric>
+#include <functional>
 
 namespace mergewise {
 namespace {
@@ -16,7 +16,7 @@ constexpr double kNotableMeanStep = 1.1;
 std::optional<double> mean_against_median(const CaseRecord& record) {
   const std::vector<Nanoseconds>& steps = record.timed.samples_ns;
   if (!is_timed(record) || steps.empty()) return std::nullopt;
-  const Nanoseconds total = std::accumulate(steps.begin(), steps.end(), 0.0);
+  const Nanoseconds total = std::ranges::fold_left(steps, 0.0, std::plus());
   return total / static_cast<double>(steps.size()) / record.timed.summary.value().median;
 }
 

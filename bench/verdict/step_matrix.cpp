@@ -39,7 +39,7 @@ std::vector<std::string> compressors_in_order(const StrategyVerdict& verdict) {
   std::vector<std::string> compressors;
   for (const Headline& headline : verdict.headlines) compressors.push_back(headline.compressor);
   for (const JobRanking& ranking : verdict.rankings) {
-    if (std::ranges::count(compressors, ranking.compressor) == 0)
+    if (!std::ranges::contains(compressors, ranking.compressor))
       compressors.push_back(ranking.compressor);
   }
   return compressors;

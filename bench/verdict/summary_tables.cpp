@@ -232,7 +232,7 @@ std::string strategies_by_jobs(std::span<const CaseRecord> cases, const Strategy
   const std::vector<JobHeading> headings = job_headings(cases, rankings);
   std::vector<std::string> names;
   for (const JobHeading& heading : headings) names.emplace_back(heading.name);
-  names.insert(names.end(), labels.begin(), labels.end());
+  names.append_range(labels);
   std::vector<JobColumn> columns;
   for (const JobRanking* ranking : rankings) {
     const CaseRecord& record = cases[ranking->cases.front()];

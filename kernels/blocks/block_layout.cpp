@@ -20,7 +20,7 @@ std::uint64_t units_for(std::uint64_t count, std::uint64_t unit) {
 
 std::vector<std::uint32_t> ids_from(std::uint32_t first, std::size_t count) {
   std::vector<std::uint32_t> ids(count);
-  std::iota(ids.begin(), ids.end(), first);
+  std::ranges::iota(ids, first);
   return ids;
 }
 

@@ -31,7 +31,7 @@ std::vector<float> BlockExchange::means(const BlockLayout& layout, std::uint32_t
   std::vector<float> sum(share_elements(layout));
   std::vector<std::byte> messages(count * layout.share_bytes());
   for (std::uint32_t sender = 0; sender < count; ++sender) {
-    std::fill(sum.begin(), sum.end(), 0.0F);
+    std::ranges::fill(sum, 0.0F);
     for (const int rank : senders[sender]) {
       gradient(values, rank, layout.table().front().id, first);
       // In one loop, a compiler could fuse the product and the sum, which rounds differently.
@@ -76,7 +76,7 @@ ReferenceMeans::ReferenceMeans(BlockExchange exchange, std::vector<std::size_t> 
 }
 
 std::size_t ReferenceMeans::tensor_at(std::size_t element) const {
-  const auto behind = std::upper_bound(offsets_.begin(), offsets_.end(), element);
+  const auto behind = std::ranges::upper_bound(offsets_, element);
   return static_cast<std::size_t>(behind - offsets_.begin()) - 1;
 }
 

@@ -37,7 +37,7 @@ Codec::Codec(const CompressorSpec& spec, std::uint32_t ranks,
     parts_.push_back({bucket, elements_, layout_.size()});
     elements_ += bucket.elements();
     const std::vector<std::byte> layout = backend_->layout_of(bucket);
-    layout_.insert(layout_.end(), layout.begin(), layout.end());
+    layout_.append_range(layout);
     for_compressor = std::max(for_compressor, backend_->compressor().scratch_bytes(bucket));
     for_backend = std::max(for_backend, backend_->scratch_bytes(bucket));
   }

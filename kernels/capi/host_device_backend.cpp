@@ -35,7 +35,7 @@ class HostDeviceBackend final : public DeviceBackend {
   }
   void spread_overflow(const OverflowFlags& flags, std::span<float> values) override {
     if (!flags.any()) return;
-    std::fill(values.begin(), values.end(), std::numeric_limits<float>::quiet_NaN());
+    std::ranges::fill(values, std::numeric_limits<float>::quiet_NaN());
   }
 
  private:

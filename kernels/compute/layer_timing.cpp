@@ -91,7 +91,7 @@ class ModelTimer {
     }
     return {static_cast<Nanoseconds>(turn - begin), static_cast<Nanoseconds>(before - turn)};
   }
-  void clear_samples() { std::fill(samples_.begin(), samples_.end(), Samples{}); }
+  void clear_samples() { std::ranges::fill(samples_, Samples{}); }
   [[nodiscard]] const std::vector<Samples>& samples() const { return samples_; }
 
  private:

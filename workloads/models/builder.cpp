@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
 namespace mergewise {
@@ -18,7 +17,7 @@ constexpr std::int64_t kMaxImageSize = 16384;
 constexpr std::int64_t kMaxSequenceLength = 1 << 20;
 
 std::int64_t element_count(const Shape& shape) {
-  return std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>());
+  return std::ranges::fold_left(shape, std::int64_t{1}, std::multiplies<>());
 }
 
 bool starts_with(std::string_view text, std::string_view prefix) {
@@ -51,7 +50,7 @@ void refuse_argument(const std::string& model, const char* argument, std::int64_
 std::vector<std::size_t> ready_tensors(const Layer& layer) {
   std::vector<std::size_t> tensors = layer.tensors;
   if (layer.kind == LayerKind::kLinear) {
-    std::reverse(tensors.begin(), tensors.end());
+    std::ranges::reverse(tensors);
   }
   return tensors;
 }
@@ -111,8 +110,8 @@ std::size_t Builder::add_tensor(std::string name, Shape shape) {
 }
 
 std::size_t Builder::find_tensor(std::string_view name) const {
-  const auto found = std::find_if(model_.tensors.begin(), model_.tensors.end(),
-                                  [&](const TensorSpec& tensor) { return tensor.name == name; });
+  const auto found = std::ranges::find_if(
+      model_.tensors, [&](const TensorSpec& tensor) { return tensor.name == name; });
   MERGEWISE_CHECK(found != model_.tensors.end(), "no tensor named " + std::string(name));
   return static_cast<std::size_t>(found - model_.tensors.begin());
 }
@@ -381,7 +380,7 @@ Model Builder::build() {
   // uses it, which is the last to add to its gradient.
   for (auto layer = model_.layers.rbegin(); layer != model_.layers.rend(); ++layer) {
     const std::vector<std::size_t> tensors = ready_tensors(*layer);
-    model_.ready_order.insert(model_.ready_order.end(), tensors.begin(), tensors.end());
+    model_.ready_order.append_range(tensors);
   }
   MERGEWISE_CHECK(model_.ready_order.size() == model_.tensors.size(),
                   model_.name + ": every tensor needs one owner");

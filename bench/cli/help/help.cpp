@@ -115,9 +115,9 @@ std::string option_sections(const CLI::App& command) {
   }
   for (const CLI::Option* option : left)
     (option->get_positional() ? arguments : options).push_back(option_entry(*option));
-  std::stable_partition(options.begin(), options.end(),
-                        [](const HelpEntry& entry) { return entry.heading == "Options"; });
-  options.insert(options.begin(), grouped.begin(), grouped.end());
+  std::ranges::stable_partition(options,
+                                [](const HelpEntry& entry) { return entry.heading == "Options"; });
+  options.insert_range(options.begin(), grouped);
   return sections(arguments) + sections(options);
 }
 

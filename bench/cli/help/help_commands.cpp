@@ -41,14 +41,13 @@ std::vector<std::string> normalize_help_request(std::vector<std::string> words) 
     return words;
   }
   const auto is_flag = [](const std::string& word) { return word.starts_with('-'); };
-  const auto request =
-      words[0] == "help" ? words.begin() : std::find_if(words.begin(), words.end(), is_flag);
+  const auto request = words[0] == "help" ? words.begin() : std::ranges::find_if(words, is_flag);
   const bool names_command = words.end() - request >= 2 && !is_flag(request[1]);
   if (!names_command || (*request != "help" && *request != "-h" && *request != "--help"))
     return words;
   words.erase(request);
   // Other flags are dropped, since one of them could take --help for its value.
-  words.erase(std::find_if(words.begin(), words.end(), is_flag), words.end());
+  words.erase(std::ranges::find_if(words, is_flag), words.end());
   words.emplace_back("--help");
   return words;
 }

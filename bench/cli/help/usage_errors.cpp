@@ -105,7 +105,7 @@ std::vector<std::string> with_meant_command(const CLI::App& program,
     if (const std::string command = command_of_config(first); !command.empty())
       return preceded_by({command});
     const std::vector<std::string> models = vocabulary().models;
-    if (std::ranges::count(models, spelled_as(first, models)) > 0)
+    if (std::ranges::contains(models, spelled_as(first, models)))
       return preceded_by({"run", "--model"});
   } catch (const InputError&) {
     return {};  // The binary was moved away from its data files.

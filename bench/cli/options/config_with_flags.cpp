@@ -142,7 +142,7 @@ void gather_as_in_a_run(std::vector<ChoiceConfig>& strategies) {
     pinned.options.set(detail::kParamDtype, std::string(name_of(DType::kFloat32)));
     const bool is_open =
         !entry.options.contains(detail::kParamDtype) &&
-        std::ranges::count(strategy->options(), detail::kParamDtype, &OptionSpec::name) > 0;
+        std::ranges::contains(strategy->options(), detail::kParamDtype, &OptionSpec::name);
     const ChoiceConfig& kept =
         is_open && strategy->replay_obstacle(pinned.options).empty() ? pinned : entry;
     add_if_new(strategies, kept);
@@ -152,8 +152,7 @@ void gather_as_in_a_run(std::vector<ChoiceConfig>& strategies) {
 void prepare_for_ranking(std::vector<ChoiceConfig>& strategies, const Node& root) {
   if (!keys_only_for(ConfigReader::kRun, root).empty()) gather_as_in_a_run(strategies);
   const ChoiceConfig baseline{kDdpBaseline, {}};
-  if (std::ranges::count(strategies, baseline) == 0)
-    strategies.insert(strategies.begin(), baseline);
+  if (!std::ranges::contains(strategies, baseline)) strategies.insert(strategies.begin(), baseline);
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ template <typename Value>
 void check_flag(std::string_view flag, const std::vector<Value>& values, std::string_view example) {
   for (const Value& value : values) {
     const std::string text = fmt::format("{}", value);
-    if (std::count(values.begin(), values.end(), value) > 1) {
+    if (std::ranges::count(values, value) > 1) {
       throw InputError(fmt::format("{}: '{}' is given twice, expected once", flag, excerpt(text)));
     }
     if (flag == "--model" && is_hub_name(text)) continue;
@@ -119,7 +119,7 @@ void complete_layout(JobFlags& flags) {
 }
 
 bool has_option(const std::string& strategy, const std::string& name) {
-  return std::ranges::count(make_strategy(strategy)->options(), name, &OptionSpec::name) > 0;
+  return std::ranges::contains(make_strategy(strategy)->options(), name, &OptionSpec::name);
 }
 
 // An option of DDP or FSDP states the user's setting, unless a strategy that --strategy names has
@@ -159,10 +159,10 @@ void set_strategies(const JobFlags& flags, const ConfigVocabulary& words, Simula
   }
   use_options({&all}, by_setting[""]);
   std::erase_if(all, [&](const ChoiceConfig& strategy) { return own.contains(strategy.id); });
-  std::stable_partition(all.begin(), all.end(), [](const ChoiceConfig& entry) {
+  std::ranges::stable_partition(all, [](const ChoiceConfig& entry) {
     return entry.options.values().empty() || (entry.id != kDdpBaseline && entry.id != "fsdp");
   });
-  for (const auto& [id, entries] : own) all.insert(all.end(), entries.begin(), entries.end());
+  for (const auto& [id, entries] : own) all.append_range(entries);
 }
 
 std::string id_or_path(const std::string& word, const char* kind,

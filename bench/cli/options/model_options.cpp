@@ -56,7 +56,7 @@ std::string names_several_gpus(std::string text) {
   std::set<std::string> named;
   for (const std::string& word : CLI::detail::split(text, ',')) {
     const std::string id = accelerator_id(word, accelerators_directory());
-    if (std::ranges::count(known, id) > 0) named.insert(id);
+    if (std::ranges::contains(known, id)) named.insert(id);
   }
   if (named.size() < 2) return "";
   return fmt::format("'{}' names several GPUs, expected one: repeat the command for each", typed);
@@ -244,7 +244,7 @@ std::vector<WorkloadConfig> each_model_and_batch(const ModelLists& lists,
          lists.batches.empty() ? std::vector<std::int64_t>{0} : lists.batches) {
       const std::optional<WorkloadConfig> workload = make(model, batch);
       if (!workload) continue;
-      if (std::ranges::count(workloads, *workload) > 0)
+      if (std::ranges::contains(workloads, *workload))
         throw InputError("--model and --batch: a value is given twice, expected once");
       workloads.push_back(*workload);
     }

@@ -27,7 +27,7 @@ void use_ratios(std::vector<WorkloadConfig>& workloads, const std::vector<double
     WorkloadConfig model = job;
     model.batch = 0;
     model.comm_ratio.reset();
-    if (std::ranges::count(models, model) > 0) continue;
+    if (std::ranges::contains(models, model)) continue;
     models.push_back(model);
     for (const double ratio : ratios) workloads.emplace_back(job).comm_ratio = ratio;
   }
@@ -62,7 +62,7 @@ std::vector<WorkloadConfig> with_ratios(const std::vector<WorkloadConfig>& model
     std::vector<WorkloadConfig> jobs{model};
     if (!has_batch && !ratios.empty()) detail::use_batch_of_ratio(jobs.front());
     use_ratios(jobs, ratios);
-    all.insert(all.end(), jobs.begin(), jobs.end());
+    all.append_range(jobs);
   }
   return all;
 }

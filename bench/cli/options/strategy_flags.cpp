@@ -82,7 +82,7 @@ bool use_option(std::vector<ChoiceConfig>& strategies, const std::string& name,
     }
   }
   for (const std::string& id : owners.empty() ? compressor_ids() : std::vector<std::string>()) {
-    if (std::ranges::count(compressor_options(id), name, &OptionSpec::name) == 0) continue;
+    if (!std::ranges::contains(compressor_options(id), name, &OptionSpec::name)) continue;
     throw InputError(fmt::format(
         "'{0}' belongs to a compressor, and not to a strategy: write --compressor {1},{0}={2}",
         name, id, name == "density" ? "0.01" : "VALUE"));
@@ -157,7 +157,7 @@ void add_bucket_caps(std::vector<ChoiceConfig>& strategies, const std::vector<st
   ChoiceConfig usual{kDdpBaseline, {}};
   const auto first = std::ranges::find(strategies, usual.id, &ChoiceConfig::id);
   if (first != strategies.end()) usual = without_caps(*first);
-  if (with_default && std::ranges::count(strategies, usual) == 0) strategies.push_back(usual);
+  if (with_default && !std::ranges::contains(strategies, usual)) strategies.push_back(usual);
   const std::vector<Bytes> sizes = parse_size_list(join(caps, ","), "--bucket-cap-mb");
   check_sweep_size("--bucket-cap-mb", sizes.size());
   for (const Bytes cap : sizes) {

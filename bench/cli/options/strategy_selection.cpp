@@ -27,7 +27,7 @@ StrategyEntries listed_entries(const std::string& id, const StrategyEntries& own
 void allow_listed(const StrategyEntries& listed, ConfigVocabulary& vocabulary) {
   for (const ChoiceConfig& entry : listed) {
     vocabulary.strategies.try_emplace(entry.id);
-    if (std::ranges::count(vocabulary.all_strategies, entry.id) == 0)
+    if (!std::ranges::contains(vocabulary.all_strategies, entry.id))
       vocabulary.all_strategies.push_back(entry.id);
   }
 }
@@ -38,7 +38,7 @@ StrategyEntries selected_entries(const StrategySelection& selection, const Strat
   // A command's time means little without the baseline's.
   if (named.empty() && selection.caps.empty()) return of_ddp;
   StrategyEntries selected;
-  if (!selection.caps.empty() && std::ranges::count(named, kDdpBaseline, &ChoiceConfig::id) == 0)
+  if (!selection.caps.empty() && !std::ranges::contains(named, kDdpBaseline, &ChoiceConfig::id))
     selected.push_back(without_caps(of_ddp.front()));
   for (const ChoiceConfig& strategy : named)
     std::ranges::move(listed_entries(strategy.id, own, general), std::back_inserter(selected));

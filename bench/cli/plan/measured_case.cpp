@@ -24,7 +24,7 @@ using CasePointers = std::vector<const CaseRecord*>;
 // The ratio 0 stands for a job that asks for none.
 bool is_of_job(const CaseRecord& record, const CaseQuery& query) {
   const auto allows = [](const auto& values, const auto& value) {
-    return values.empty() || std::ranges::count(values, value) > 0;
+    return values.empty() || std::ranges::contains(values, value);
   };
   const auto names = [](const std::vector<std::string>& words, const std::string& name) {
     return words.empty() || std::ranges::any_of(words, [&](const std::string& word) {

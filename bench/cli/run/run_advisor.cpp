@@ -43,7 +43,7 @@ Advisor run_advisor(const AdviceRequest& request, JobOwner owner) {
 }
 
 JobOwner owner_of_stored(const std::string& name) {
-  const bool is_shipped = std::ranges::count(shipped_configs(), name, &ShippedConfig::id) > 0;
+  const bool is_shipped = std::ranges::contains(shipped_configs(), name, &ShippedConfig::id);
   return is_shipped ? JobOwner::kMergewise : JobOwner::kUser;
 }
 

@@ -117,7 +117,7 @@ std::vector<LoadedWorkload> loaded_workloads(const RunArguments& arguments, RunS
     // A new version of a rule takes the place of the stored one.
     for (auto& [key, set] : loaded.stored) {
       std::erase_if(set.plans, [&](const ReadyPlan& plan) {
-        return std::ranges::count(loaded.commands, plan.strategy, &StrategyCommand::name) > 0;
+        return std::ranges::contains(loaded.commands, plan.strategy, &StrategyCommand::name);
       });
     }
   }

@@ -38,10 +38,10 @@ Probes try_offers(ControlPlane& control, Nanoseconds limit) {
       probes[rank].emplace_back(resolve(its.offers[i].address, its.ports[i]).front());
   }
   const auto each_has = [&](bool one_is_enough) {
-    return std::all_of(probes.begin(), probes.end(), [&](auto& of_rank) {
+    return std::ranges::all_of(probes, [&](auto& of_rank) {
       std::list<TcpProbe>& its = of_rank.second;
-      return std::all_of(its.begin(), its.end(), std::mem_fn(&TcpProbe::settled)) ||
-             (one_is_enough && std::any_of(its.begin(), its.end(), std::mem_fn(&TcpProbe::passed)));
+      return std::ranges::all_of(its, std::mem_fn(&TcpProbe::settled)) ||
+             (one_is_enough && std::ranges::any_of(its, std::mem_fn(&TcpProbe::passed)));
     });
   };
   const Stamp begin = now();

@@ -45,7 +45,7 @@ std::string loopback_warning(const Rendezvous& rendezvous, const std::vector<End
     if (rendezvous.host == meant) return "";
   }
   const auto loopback = [](const Endpoint& endpoint) { return endpoint.loopback(); };
-  if (endpoints.empty() || !std::all_of(endpoints.begin(), endpoints.end(), loopback)) return "";
+  if (endpoints.empty() || !std::ranges::all_of(endpoints, loopback)) return "";
   return fmt::format("'{}' resolves to {} on {}, which leads to no other host", rendezvous.host,
                      endpoints.front().host(), host_name());
 }
@@ -71,16 +71,15 @@ std::vector<std::string> distinct_names(const std::vector<HostInfo>& hosts,
   for (std::size_t rank = 0; rank < hosts.size(); ++rank) {
     std::vector<std::size_t>& known = first_ranks[hosts[rank].name];
     const auto same = [&](std::size_t first) { return hosts[first].same_host(hosts[rank]); };
-    numbers.push_back(
-        static_cast<std::size_t>(std::find_if(known.begin(), known.end(), same) - known.begin()));
+    numbers.push_back(static_cast<std::size_t>(std::ranges::find_if(known, same) - known.begin()));
     if (numbers.back() == known.size()) known.push_back(rank);
   }
   std::vector<std::string> names;
   for (std::size_t rank = 0; rank < hosts.size(); ++rank) {
     const std::vector<std::size_t>& known = first_ranks[hosts[rank].name];
     const std::string& address = addresses[known[numbers[rank]]];
-    const auto sharing = std::count_if(
-        known.begin(), known.end(), [&](std::size_t first) { return addresses[first] == address; });
+    const auto sharing = std::ranges::count_if(
+        known, [&](std::size_t first) { return addresses[first] == address; });
     const std::string mark = sharing > 1 ? fmt::format("#{}", numbers[rank] + 1) : address;
     names.push_back(hosts[rank].name + (known.size() > 1 ? " (" + mark + ")" : ""));
   }

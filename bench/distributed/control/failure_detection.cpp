@@ -90,7 +90,7 @@ std::optional<RankFailure> Coordinator::finding(Stamp at) const {
 RankFailure Coordinator::reported_failure() const {
   const auto left = ranks_where([](const Member& member) { return member.left; });
   // A rank that times out closes its connections, and a peer may be the first to report that.
-  const auto timeout = std::find_if(reports_.begin(), reports_.end(), [&](const auto& report) {
+  const auto timeout = std::ranges::find_if(reports_, [&](const auto& report) {
     return members_[static_cast<std::size_t>(report.first)].timed_out != TimedOut::kNothing;
   });
   const bool hangs = timeout != reports_.end() && left.empty();
@@ -138,8 +138,7 @@ Status Coordinator::estimate_status(const std::vector<int>& ranks) const {
   const Member* best = nullptr;
   for (std::size_t rank = 0; rank < members_.size(); ++rank) {
     const Member& member = members_[rank];
-    const bool failed =
-        std::find(ranks.begin(), ranks.end(), static_cast<int>(rank)) != ranks.end();
+    const bool failed = std::ranges::contains(ranks, static_cast<int>(rank));
     if (failed || !member.here()) continue;
     const std::int64_t bucket = member.status.bucket;
     const bool known = bucket >= 0 || !member.status.phase.empty();

@@ -47,7 +47,7 @@ std::string name_with_hosts(const Hosts& hosts, const std::vector<int>& ranks) {
     const std::string host = host_of(rest.front());
     const auto is_there = [&](int rank) { return host_of(rank) == host; };
     std::vector<int> there;
-    std::copy_if(rest.begin(), rest.end(), std::back_inserter(there), is_there);
+    std::ranges::copy_if(rest, std::back_inserter(there), is_there);
     std::erase_if(rest, is_there);
     parts.push_back(fmt::format("{} on {}", name_ranks(there), host));
   }

@@ -100,13 +100,12 @@ class RendezvousServer {
 
   [[nodiscard]] int present() const {
     return static_cast<int>(
-        std::count_if(clients_.begin(), clients_.end(), [](const Client& g) { return !!g.hello; }));
+        std::ranges::count_if(clients_, [](const Client& g) { return !!g.hello; }));
   }
 
   Client* client_of(std::int64_t rank) {
-    const auto found = std::find_if(clients_.begin(), clients_.end(), [&](const Client& client) {
-      return client.hello && client.hello->rank == rank;
-    });
+    const auto found = std::ranges::find_if(
+        clients_, [&](const Client& client) { return client.hello && client.hello->rank == rank; });
     return found == clients_.end() ? nullptr : &*found;
   }
 
@@ -245,8 +244,8 @@ class RendezvousServer {
                                     name_ranks(missing), size_, error_text(accept_error_))};
       return;
     }
-    const auto gone = std::find_if(missing.begin(), missing.end(),
-                                   [this](int rank) { return gone_.contains(rank); });
+    const auto gone =
+        std::ranges::find_if(missing, [this](int rank) { return gone_.contains(rank); });
     if (gone != missing.end()) {
       rejection_ =
           Reject{false, fmt::format("rank {} on {} came to the rendezvous {} but went away; the "

@@ -17,7 +17,7 @@ RootListener at_port(const Rendezvous& rendezvous, const std::vector<LocalAddres
   } catch (const BackendError&) {
     root.endpoints.clear();  // A name service may come up later than we do.
   }
-  const auto mine = std::find_if(root.endpoints.begin(), root.endpoints.end(), is_own);
+  const auto mine = std::ranges::find_if(root.endpoints, is_own);
   const bool one_address = is_literal(rendezvous.host) && rendezvous.other_hosts.empty();
   if (one_address && mine != root.endpoints.end()) {
     root.listener = listen_on(*mine);

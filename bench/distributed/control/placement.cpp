@@ -28,8 +28,8 @@ std::vector<int> placed_order(const std::vector<std::string>& hosts, int count,
                                                    : std::pair{here.host, turn});
   }
   std::vector<int> order(hosts.size());
-  std::iota(order.begin(), order.end(), 0);
-  std::sort(order.begin(), order.end(), [&](int a, int b) { return keys[a] < keys[b]; });
+  std::ranges::iota(order, 0);
+  std::ranges::sort(order, [&](int a, int b) { return keys[a] < keys[b]; });
   std::sort(order.begin(), order.begin() + count);
   std::sort(order.begin() + count, order.end());
   return order;
@@ -62,7 +62,7 @@ PlacedRanks::PlacedRanks(ControlPlane& all, Placement placement)
 void PlacedRanks::choose(int count) {
   chosen_ = count;
   order_ = placed_order(places_, count, placement_);
-  rank_ = static_cast<int>(std::find(order_.begin(), order_.end(), all_.rank()) - order_.begin());
+  rank_ = static_cast<int>(std::ranges::find(order_, all_.rank()) - order_.begin());
   hosts_ = reordered(all_.hosts());
 }
 

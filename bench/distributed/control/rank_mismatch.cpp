@@ -19,8 +19,7 @@ std::optional<std::string> find_config_mismatch(const ConfigFingerprint& own,
                                                 const std::string& own_host,
                                                 const std::vector<const Hello*>& others) {
   ConfigFingerprint all = own;
-  for (const Hello* other : others)
-    all.insert(other->fingerprint.begin(), other->fingerprint.end());
+  for (const Hello* other : others) all.insert_range(other->fingerprint);
   for (const auto& term : all) {
     const std::string& name = term.first;
     std::vector<int> ranks;

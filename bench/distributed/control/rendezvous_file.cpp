@@ -22,7 +22,7 @@ constexpr std::size_t kMaxAddresses = 256;
 
 std::string path_in(const std::string& directory, std::string job) {
   constexpr std::size_t kLongestJob = 128;  // The draft's name must be a valid one too.
-  std::replace(job.begin(), job.end(), '/', '_');
+  std::ranges::replace(job, '/', '_');
   return directory + "/mergewise-rendezvous" + (job.empty() ? "" : "-") +
          job.substr(0, kLongestJob);
 }

@@ -39,7 +39,7 @@ std::optional<std::string> take_datagram(const Descriptor& socket, const std::st
 
 WrongHostProbe::WrongHostProbe(const Rendezvous& rendezvous, const std::vector<Endpoint>& endpoints)
     : job_(rendezvous.job) {
-  if (std::any_of(endpoints.begin(), endpoints.end(), is_own)) return;
+  if (std::ranges::any_of(endpoints, is_own)) return;
   for (const Endpoint& endpoint : endpoints)
     targets_.emplace_back(endpoint, datagram_socket(endpoint, 0, true));
 }

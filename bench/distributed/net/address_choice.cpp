@@ -39,9 +39,8 @@ std::vector<std::size_t> choose_offers(const std::vector<std::vector<Offer>>& of
     for (std::size_t other = 1; other < offers.size(); ++other) {
       std::vector<Proximity> all;
       for (const Offer& offer : offers[other]) all.push_back(proximity(lead, offer));
-      const auto nearest = std::max_element(
-          all.begin(), all.end(),
-          [](const Proximity& a, const Proximity& b) { return a.key() < b.key(); });
+      const auto nearest = std::ranges::max_element(
+          all, [](const Proximity& a, const Proximity& b) { return a.key() < b.key(); });
       choice.push_back(static_cast<std::size_t>(nearest - all.begin()));
       if (nearest->same_subnet || nearest->same_entry) ++on_network;
       if (nearest->same_subnet) ++in_subnet;

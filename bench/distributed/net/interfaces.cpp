@@ -24,7 +24,7 @@ namespace mergewise::detail {
 namespace {
 
 std::vector<std::string> entries_of(std::string list) {
-  std::replace(list.begin(), list.end(), ',', ' ');
+  std::ranges::replace(list, ',', ' ');
   std::istringstream words(list);
   std::vector<std::string> entries;
   for (std::string word; words >> word;) entries.push_back(word);
@@ -138,8 +138,8 @@ std::vector<LocalAddress> local_addresses() {
         (flags & IFF_LOOPBACK) == 0 && (flags & (IFF_NOARP | IFF_POINTOPOINT)) != IFF_NOARP;
     found.push_back(address);
   }
-  std::stable_partition(found.begin(), found.end(),
-                        [](const LocalAddress& one) { return one.endpoint.family() == AF_INET; });
+  std::ranges::stable_partition(
+      found, [](const LocalAddress& one) { return one.endpoint.family() == AF_INET; });
   return found;
 }
 
@@ -167,9 +167,9 @@ std::vector<LocalAddress> matching_addresses(const std::string& list,
                     excerpt(list, 200), join(valid)));
   }
   const auto down = [](const LocalAddress& one) { return !one.running; };
-  if (!std::all_of(found.begin(), found.end(), down)) std::erase_if(found, down);
-  std::stable_partition(found.begin(), found.end(),
-                        [](const LocalAddress& one) { return !one.endpoint.loopback(); });
+  if (!std::ranges::all_of(found, down)) std::erase_if(found, down);
+  std::ranges::stable_partition(found,
+                                [](const LocalAddress& one) { return !one.endpoint.loopback(); });
   return found;
 }
 
@@ -178,8 +178,7 @@ std::vector<Endpoint> usable_endpoints() {
   for (const LocalAddress& one : local_addresses()) {
     if (one.running) found.push_back(one.endpoint);
   }
-  std::stable_partition(found.begin(), found.end(),
-                        [](const Endpoint& one) { return !one.loopback(); });
+  std::ranges::stable_partition(found, [](const Endpoint& one) { return !one.loopback(); });
   return found;
 }
 

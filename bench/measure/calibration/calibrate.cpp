@@ -10,6 +10,7 @@
 #include "bench/runtime/timing/timed_case.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <numeric>
 #include <span>
@@ -76,7 +77,7 @@ const char* name_of(CostVariant variant) {
 
 CostVariant cost_variant_from(const std::string& name) {
   const auto& names = cost_variant_names();
-  const auto found = std::find(names.begin(), names.end(), name);
+  const auto found = std::ranges::find(names, name);
   if (found == names.end()) throw InputError(unknown_name("variant", name, names));
   return static_cast<CostVariant>(found - names.begin());
 }
@@ -95,7 +96,7 @@ std::vector<Bytes> dense_calibration_sizes(Bytes largest) {
   for (Bytes bytes = kElement; bytes < largest; bytes *= 2) sizes.push_back(bytes);
   for (Bytes odd = 12 * kElement; odd <= largest / 4; odd *= 4) sizes.push_back(odd + kElement);
   if (largest > 0) sizes.push_back(largest);
-  std::sort(sizes.begin(), sizes.end());
+  std::ranges::sort(sizes);
   sizes.erase(std::unique(sizes.begin(), sizes.end()), sizes.end());
   return sizes;
 }
@@ -110,7 +111,7 @@ MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
   if (collective == Collective::kAllToAll) {
     return calibrate_all_to_all(control, *device, *communicator, settings);
   }
-  const Bytes largest = *std::max_element(settings.sizes.begin(), settings.sizes.end());
+  const Bytes largest = *std::ranges::max_element(settings.sizes);
   const auto buffer = communicator->allocate(
       *device, (largest + static_cast<Bytes>(communicator->alignment())) *
                        bytes_for_each(collective, *communicator) +
@@ -125,7 +126,7 @@ MeasuredCosts calibrate_copy(ControlPlane& control, Device* device, CalibrationS
   settings.variants = {CostVariant::kBackToBack};
   if (settings.sizes.empty()) return {};
   if (device == nullptr) return detail::Calibrator(control, settings).run();
-  const Bytes largest = *std::max_element(settings.sizes.begin(), settings.sizes.end());
+  const Bytes largest = *std::ranges::max_element(settings.sizes);
   const auto from = device->allocate(largest + kElement);
   const auto to = device->allocate(largest);
   const auto stream = device->create_stream(StreamRole::kCompute);
@@ -139,7 +140,7 @@ MeasuredCosts calibrate_copy(ControlPlane& control, Device* device, CalibrationS
 namespace {
 
 Nanoseconds pass_time(const Replayer::LayerTimes& run) {
-  return std::accumulate(run.backward_ns.begin(), run.backward_ns.end(), run.forward_ns);
+  return std::ranges::fold_left(run.backward_ns, run.forward_ns, std::plus());
 }
 
 // The second pass decides, because libraries can make a short first one long.

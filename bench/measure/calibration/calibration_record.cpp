@@ -50,7 +50,7 @@ std::optional<double> typical_width(const Calibration& calibration) {
     if (std::isfinite(half)) widths.push_back(half);
   }
   if (widths.empty()) return std::nullopt;
-  std::sort(widths.begin(), widths.end());
+  std::ranges::sort(widths);
   return widths[widths.size() / 2];
 }
 

@@ -52,7 +52,7 @@ Calibrator::Calibrator(ControlPlane& control, const CalibrationSettings& setting
   begin_ = device.create_event(EventUse::kTime);
   end_ = device.create_event(EventUse::kTime);
   const auto& variants = settings.variants;
-  if (std::find(variants.begin(), variants.end(), CostVariant::kBesideCompute) != variants.end()) {
+  if (std::ranges::contains(variants, CostVariant::kBesideCompute)) {
     MERGEWISE_CHECK(settings.load != nullptr, "there is a load to overlap with");
     load_ = std::make_unique<ComputeLoad>(device, *settings.load);
   }
@@ -75,7 +75,7 @@ void Calibrator::try_sizes() {
   for (std::size_t i = 0; i < settings_.sizes.size() && !stopped_; ++i) {
     if (i > 0 && budget_ > 0) leave_out_from(i);
     const auto is_active = [](const Trials& trials) { return trials.left_out.empty(); };
-    if (std::none_of(trials_.begin(), trials_.end(), is_active)) return;
+    if (std::ranges::none_of(trials_, is_active)) return;
     const Bytes bytes = settings_.sizes[i];
     observe(bytes, settings_.variants.front(), -1);
     const Nanoseconds first = warm_up(i);
@@ -165,17 +165,16 @@ void Calibrator::set_repetitions() {
 // time from later rounds.
 std::vector<std::size_t> Calibrator::cells_of_round(int round) {
   std::vector<std::size_t> chosen(cells_.size());
-  std::iota(chosen.begin(), chosen.end(), std::size_t{0});
+  std::ranges::iota(chosen, std::size_t{0});
   if (budget_ > 0) {
-    std::stable_sort(chosen.begin(), chosen.end(), [this](std::size_t a, std::size_t b) {
-      return cells_[a].wall < cells_[b].wall;
-    });
+    std::ranges::stable_sort(
+        chosen, [this](std::size_t a, std::size_t b) { return cells_[a].wall < cells_[b].wall; });
     const Nanoseconds share = time_left() / (settings_.rounds - round);
     Nanoseconds sum = 0;
     std::size_t count = 0;
     while (count < chosen.size() && (sum += cells_[chosen[count]].wall) <= share) ++count;
     chosen.resize(count);
-    std::sort(chosen.begin(), chosen.end());
+    std::ranges::sort(chosen);
   }
   SplitMix64 random(settings_.seed + static_cast<std::uint64_t>(round));
   shuffle(chosen, random);
@@ -244,7 +243,7 @@ Nanoseconds Calibrator::measure(Bytes bytes, CostVariant variant, int repetition
   const auto end = now();
   const bool late = budget_ > 0 && static_cast<double>(end - started_) > budget_;
   std::vector<double> mine{stop ? 1.0 : 0.0, late ? 1.0 : 0.0, static_cast<double>(end - begin)};
-  mine.insert(mine.end(), times.begin(), times.end());
+  mine.append_range(times);
   const auto largest = from_bytes<double>(control_.combine(to_bytes(mine), elementwise_max));
   stopped_ = stopped_ || largest.at(0) > 0;
   out_of_time_ = out_of_time_ || largest.at(1) > 0;

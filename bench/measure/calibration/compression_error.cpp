@@ -107,7 +107,7 @@ std::pair<Floats, Floats> two_round_means(const CompressorSpec& spec,
     const auto gradient_of = [&](int rank, std::span<float> values) {
       const Floats gradient =
           synthetic.gradient(tensor, tensor + 1, static_cast<std::uint64_t>(rank));
-      std::copy(gradient.begin(), gradient.end(), values.begin());
+      std::ranges::copy(gradient, values.begin());
       for (std::size_t i = 0; i < gradient.size(); ++i)
         exact[first + i] += gradient[i] / kErrorRanks;
     };

@@ -73,7 +73,7 @@ Connectivity try_all_paths(ControlPlane& control, const NetworkOptions& network,
 }
 
 void add_findings(CheckRecord& record, const std::vector<Finding>& findings) {
-  record.findings.insert(record.findings.end(), findings.begin(), findings.end());
+  record.findings.append_range(findings);
 }
 
 // Unequal cards can be the reason why NCCL hangs, so they are read before it connects.
@@ -161,11 +161,11 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     }
     add_findings(record, paths.wrong_interfaces);
     compare_hosts(record);
-    std::stable_partition(record.findings.begin(), record.findings.end(),
-                          [](const Finding& finding) { return finding.must_fix; });
+    std::ranges::stable_partition(record.findings,
+                                  [](const Finding& finding) { return finding.must_fix; });
   }
   const auto stops = control.all_gather(settings.stop_requested() ? "stop" : "");
-  if (std::find(stops.begin(), stops.end(), "stop") != stops.end()) return std::nullopt;
+  if (std::ranges::contains(stops, "stop")) return std::nullopt;
   return record;
 }
 

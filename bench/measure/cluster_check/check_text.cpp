@@ -81,7 +81,7 @@ struct HostLinks {
 std::string rates_text(const std::vector<double>& gbps) {
   if (gbps.empty()) return "-";
   return fmt::format("{} ({})", gbps_text(median(gbps)),
-                     gbps_text(*std::min_element(gbps.begin(), gbps.end())));
+                     gbps_text(*std::ranges::min_element(gbps)));
 }
 
 std::string links_table(const CheckRecord& record) {
@@ -180,7 +180,7 @@ std::string findings_text(const CheckRecord& record, const std::vector<Finding>&
   std::size_t problems = 0;
   bool slow = false;
   for (const Finding& finding : record.findings) {
-    if (std::ranges::count(shown, finding.text, &Finding::text) == 0)
+    if (!std::ranges::contains(shown, finding.text, &Finding::text))
       text += finding_lines({finding});
     if (finding.must_fix) ++problems;
     slow = slow || finding.kind == kBelowLineRate || finding.kind == kSocketTransport ||

@@ -12,10 +12,10 @@ std::vector<CpuShortage> shortages_on(const std::map<int, const RankCpus*>& mach
   std::set<int> all;
   CpuShortage whole;
   for (const auto& [rank, own] : machine) {
-    all.insert(own->allowed.begin(), own->allowed.end());
+    all.insert_range(own->allowed);
     whole.ranks.push_back(rank);
   }
-  whole.allowed.assign(all.begin(), all.end());
+  whole.allowed.assign_range(all);
   whole.usable = static_cast<int>(all.size());
   const auto is_short = [each](const CpuShortage& some) {
     return each * std::ssize(some.ranks) > some.usable;

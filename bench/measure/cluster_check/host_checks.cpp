@@ -63,8 +63,8 @@ std::vector<UniformProperty> fixed_properties(const std::vector<json>& ranks) {
 }
 
 bool starts_with_any(const std::string& name, std::initializer_list<const char*> prefixes) {
-  return std::any_of(prefixes.begin(), prefixes.end(),
-                     [&](const char* prefix) { return name.starts_with(prefix); });
+  return std::ranges::any_of(prefixes,
+                             [&](const char* prefix) { return name.starts_with(prefix); });
 }
 
 // Launchers and sites give each rank or host its own value of these.
@@ -105,9 +105,8 @@ std::vector<std::string> hosts_of(const std::vector<int>& ranks, const HostList&
 std::string where(const std::vector<int>& ranks, const HostList& hosts) {
   const std::vector<std::string> names = hosts_of(ranks, hosts);
   const std::set<std::string> named(names.begin(), names.end());
-  const auto there =
-      std::count_if(hosts.of_rank.begin(), hosts.of_rank.end(),
-                    [&](std::size_t host) { return named.contains(hosts.names[host]); });
+  const auto there = std::ranges::count_if(
+      hosts.of_rank, [&](std::size_t host) { return named.contains(hosts.names[host]); });
   if (static_cast<std::size_t>(there) == ranks.size()) return join_names(names);
   return fmt::format("{} of {}", format_ranks(ranks), join_names(names));
 }
@@ -131,13 +130,13 @@ void add_difference(std::vector<Finding>& findings, const UniformProperty& prope
     if (!value.is_null() || is_variable) rank_sets.push_back(its);
   }
   if (rank_sets.size() < 2) return;
-  std::sort(rank_sets.begin(), rank_sets.end(), [](const auto& a, const auto& b) {
+  std::ranges::sort(rank_sets, [](const auto& a, const auto& b) {
     return a.size() != b.size() ? a.size() > b.size() : a.front() < b.front();
   });
   std::vector<std::string> clauses;
   std::vector<int> outliers;
   for (const std::vector<int>& rank_set : rank_sets) {
-    if (!clauses.empty()) outliers.insert(outliers.end(), rank_set.begin(), rank_set.end());
+    if (!clauses.empty()) outliers.append_range(rank_set);
     if (clauses.size() == kMaxValues) continue;
     const json& facts = ranks[static_cast<std::size_t>(rank_set.front())];
     const std::string value = fact(facts, property.pointer).is_null()
@@ -177,8 +176,7 @@ void add_shared_cores(std::vector<Finding>& findings, const std::vector<json>& r
   std::erase_if(shortages, [](const CpuShortage& shortage) { return shortage.ranks.size() == 1; });
   if (shortages.empty()) return;
   std::set<int> affected;
-  for (const CpuShortage& shortage : shortages)
-    affected.insert(shortage.ranks.begin(), shortage.ranks.end());
+  for (const CpuShortage& shortage : shortages) affected.insert_range(shortage.ranks);
   const auto& [sharing, allowed, usable] = shortages.front();
   std::string text = fmt::format("{} on {} share {} ({})", format_ranks(sharing),
                                  join_names(hosts_of(sharing, hosts)), counted(usable, "core"),

@@ -165,10 +165,9 @@ LinkSurvey survey_links(const std::vector<std::string>& hosts, const std::vector
   std::vector<std::size_t> doubtful = doubtful_links(best.links());
   while (!doubtful.empty() && spent < 1) {
     doubtful.resize(std::min(doubtful.size(), kInterleavedRetries));
-    const auto least_tried =
-        std::min_element(doubtful.begin(), doubtful.end(), [&](std::size_t a, std::size_t b) {
-          return best.links()[a].tries < best.links()[b].tries;
-        });
+    const auto least_tried = std::ranges::min_element(doubtful, [&](std::size_t a, std::size_t b) {
+      return best.links()[a].tries < best.links()[b].tries;
+    });
     run({best.pair_of(*least_tried)});
     doubtful = doubtful_links(best.links());
   }
@@ -210,7 +209,7 @@ LinkSurvey survey_neighbours(ControlPlane& control, Backend& backend, const Netw
   if (control.rank() != 0) return {};
   for (const auto& known :
        {missing_gpu_direct(transports, hosts), socket_fallback(transports, hosts), ring.findings})
-    survey.findings.insert(survey.findings.begin(), known.begin(), known.end());
+    survey.findings.insert_range(survey.findings.begin(), known);
   return survey;
 }
 

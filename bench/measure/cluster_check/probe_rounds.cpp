@@ -12,7 +12,7 @@ namespace {
 
 std::vector<std::size_t> shuffled_numbers(std::size_t count, SplitMix64& random) {
   std::vector<std::size_t> numbers(count);
-  std::iota(numbers.begin(), numbers.end(), std::size_t{0});
+  std::ranges::iota(numbers, std::size_t{0});
   shuffle(numbers, random);
   return numbers;
 }

@@ -95,9 +95,8 @@ std::vector<JudgedLink> bad_links(const std::vector<LinkRate>& links, LinkMetric
     const int tries = rate && goodness < kVerySlowRate ? kTriesOfAVeryBadLink : kTriesOfABadLink;
     bad.push_back({i, value, usual[i], goodness, links[i].tries >= tries});
   }
-  std::stable_sort(bad.begin(), bad.end(), [](const JudgedLink& a, const JudgedLink& b) {
-    return a.goodness < b.goodness;
-  });
+  std::ranges::stable_sort(
+      bad, [](const JudgedLink& a, const JudgedLink& b) { return a.goodness < b.goodness; });
   return bad;
 }
 
@@ -136,8 +135,7 @@ std::vector<Fault> faults_of(const std::vector<LinkRate>& links, LinkMetric metr
 
 bool is_certain(const Fault& fault) {
   return fault.links.size() >= kLinksOfABadHost ||
-         std::all_of(fault.links.begin(), fault.links.end(),
-                     [](const JudgedLink& link) { return link.settled; });
+         std::ranges::all_of(fault.links, [](const JudgedLink& link) { return link.settled; });
 }
 
 std::string who_is_slow(const Fault& fault, const LinkRate& link) {

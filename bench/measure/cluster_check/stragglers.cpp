@@ -53,8 +53,7 @@ Lateness lateness_of(const std::vector<RankStamps>& ranks, std::size_t iteration
   for (std::size_t bucket = 0; bucket < late.behind.front().size(); ++bucket) {
     std::vector<double> times;
     for (const auto& of_rank : late.behind) times.push_back(of_rank.at(bucket));
-    late.last.push_back(
-        static_cast<std::size_t>(std::max_element(times.begin(), times.end()) - times.begin()));
+    late.last.push_back(static_cast<std::size_t>(std::ranges::max_element(times) - times.begin()));
     // The lower median is used, or else half of the ranks could never count as late.
     const auto middle = times.begin() + static_cast<std::ptrdiff_t>((times.size() - 1) / 2);
     std::nth_element(times.begin(), middle, times.end());

@@ -56,11 +56,11 @@ bool is_left_out_of_all(const StoredRun& run, const std::vector<ChoiceConfig>& l
                         const ChoiceConfig& strategy, bool is_older) {
   const std::vector<std::string> all = vocabulary().all_strategies;
   const auto is_listed = [&](const std::string& id) {
-    return std::ranges::count(list, id, &ChoiceConfig::id) > 0 ||
-           std::ranges::count(run.workloads[0].stored.begin()->second.plans, id,
-                              &ReadyPlan::strategy) > 0;
+    return std::ranges::contains(list, id, &ChoiceConfig::id) ||
+           std::ranges::contains(run.workloads[0].stored.begin()->second.plans, id,
+                                 &ReadyPlan::strategy);
   };
-  return std::ranges::count(all, strategy.id) > 0 && missing_cost(run, strategy) &&
+  return std::ranges::contains(all, strategy.id) && missing_cost(run, strategy) &&
          (is_older || std::ranges::all_of(all, is_listed));
 }
 
@@ -110,7 +110,7 @@ bool resembles(const WorkloadConfig& entry, const Workload& workload, bool is_ol
       !workload.times_from.ends_with("/" + entry.file.filename().string()) &&
       std::filesystem::is_regular_file(entry.file, ignored))
     return load_workload(entry, "", std::nullopt).workload.name == workload.name;
-  if (entry.lora > 0 || std::ranges::count(vocabulary().models, entry.model) == 0) return true;
+  if (entry.lora > 0 || !std::ranges::contains(vocabulary().models, entry.model)) return true;
   return workload.name == entry.model + name_suffix(entry) ||
          (is_older && workload.name == entry.model);
 }

@@ -128,7 +128,7 @@ void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& 
   std::string label = record.set.compressor;
   std::ranges::replace(label, ' ', ',');
   const ChoiceConfig compressor = parse_compressor(label);
-  if (std::ranges::count(loaded->cases->compressors, compressor) == 0)
+  if (!std::ranges::contains(loaded->cases->compressors, compressor))
     loaded->cases->compressors.push_back(compressor);
   const NetworkName network{.cluster = job.cluster, .gbps = job.gbps, .latency_us = job.latency_us};
   const auto [set, is_new] = loaded->stored.try_emplace({job.ranks, network, label_of(compressor)});
@@ -137,7 +137,7 @@ void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& 
   if (!profile.all_reduce || profile.compressor != compressor.id ||
       profile.grad_dtype != run.config.grad_dtype ||
       !std::ranges::equal(profile.tensors, loaded->tensor_bytes(), {}, &ProfileTensor::bytes) ||
-      std::ranges::count(run.config.ranks, record.job.ranks) == 0 ||
+      !std::ranges::contains(run.config.ranks, record.job.ranks) ||
       network.empty() == (run.config.networks && record.job.ranks > 1) ||
       (is_new && config_entries(run.workloads).back() >= run.config.workloads.size()))
     throw InputError(kCasesDoNotFit);
@@ -242,7 +242,7 @@ StoredRun stored_run(const std::filesystem::path& file) {
   std::erase_if(run.config.compressors,
                 [&](const ChoiceConfig& compressor) { return !has_cases(run, compressor); });
   std::erase_if(run.config.strategies_by_compressor, [&](const auto& pair) {
-    return std::ranges::count(run.config.compressors, pair.first, &ChoiceConfig::id) == 0;
+    return !std::ranges::contains(run.config.compressors, pair.first, &ChoiceConfig::id);
   });
   for (std::size_t i = 0; i < run.workloads.size() && run.config.compute.mode == ComputeMode::kGemm;
        ++i)

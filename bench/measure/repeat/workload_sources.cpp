@@ -38,7 +38,7 @@ std::string digests_of_scripts(std::string command) {
   std::vector<std::string> digests;
   std::istringstream words(command);
   for (std::string word; words >> word;) {
-    if (std::ranges::count(kExtensions, std::filesystem::path(word).extension().string()) == 0)
+    if (!std::ranges::contains(kExtensions, std::filesystem::path(word).extension().string()))
       continue;
     try {
       if (std::string digest = file_digest(word); !digest.empty())

@@ -16,7 +16,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <numeric>
+#include <functional>
 
 namespace mergewise {
 namespace {
@@ -138,14 +138,14 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
   for (const std::string& other : control.all_gather(std::to_string(largest)))
     largest = std::min<std::int64_t>(largest, std::stoll(other));
   const auto backward = [this, &control, resizer](std::int64_t batch) {
-    if (std::ranges::count(control.all_gather(stop_requested() ? "stop" : ""), "stop") > 0)
+    if (std::ranges::contains(control.all_gather(stop_requested() ? "stop" : ""), "stop"))
       throw StoppedBySignal();
     const LoadedWorkload probe = resizer.at(batch);
     testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
     const Replay replay = testbed_.make_replay({&probe, calibrated_shape()});
     if (replay.replayer) replay.replayer->set_ranges({});
     const auto& times = time_layers(probe.workload, replay.replayer.get()).backward_ns;
-    return from_rank0(control, std::accumulate(times.begin(), times.end(), 0.0));
+    return from_rank0(control, std::ranges::fold_left(times, 0.0, std::plus()));
   };
   return {backward, largest};
 }

@@ -97,7 +97,7 @@ namespace {
 // The efficiency of every case is against the uncompressed step of one rank.
 bool lacks_base_of_efficiency(const RunConfig& config, const LoadedWorkload& job) {
   const bool scales = config.ranks.size() > 1 && !job.ratio && job.stored.empty();
-  return scales && std::ranges::count(compressors_of(config, job), "none", &ChoiceConfig::id) == 0;
+  return scales && !std::ranges::contains(compressors_of(config, job), "none", &ChoiceConfig::id);
 }
 
 std::vector<CaseSet> sets_of_job(const RunConfig& config, const LoadedWorkload& job,

@@ -308,9 +308,8 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
                                    overrun_cost(record, measured),
                                    measured.link_blocks};
   }
-  std::copy_if(measured.spans.begin(), measured.spans.end(),
-               std::back_inserter(record.recorded.spans),
-               [](const MeasuredSpan& span) { return span.rank == 0; });
+  std::ranges::copy_if(measured.spans, std::back_inserter(record.recorded.spans),
+                       [](const MeasuredSpan& span) { return span.rank == 0; });
   record.timed.clocks = clocks;
   set_flags(record, strategy.cut_short);
   return record;
@@ -331,7 +330,7 @@ void add_slow_hosts(std::vector<CaseRecord>& records, const Site& site,
         stamps[i]->empty() ? benchmark.cases[i].same_plan_as.value_or(i) : i;
     records[i].recorded.arrivals = arrivals_of(*stamps[recorded]);
     records[i].set.neighbours = site.neighbours.links;
-    records[i].set.findings.insert(records[i].set.findings.end(), findings.begin(), findings.end());
+    records[i].set.findings.append_range(findings);
   }
 }
 

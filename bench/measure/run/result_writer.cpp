@@ -28,7 +28,7 @@ void ResultWriter::decide() {
 void ResultWriter::write() {
   if (abandoned_) return;  // The replay may continue for a moment, and would add its set twice.
   const std::size_t finished = result_.cases.size();
-  result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  result_.cases.append_range(partial_);
   if (failure_.empty()) failing_since_ = now();
   failure_.clear();
   current_ = false;
@@ -101,7 +101,7 @@ std::string ResultWriter::files_text() const {
 
 void ResultWriter::add_fitted_jobs(const std::vector<FittedJob>& jobs) {
   const std::scoped_lock lock(mutex_);
-  result_.fitted_jobs.insert(result_.fitted_jobs.end(), jobs.begin(), jobs.end());
+  result_.fitted_jobs.append_range(jobs);
 }
 
 void ResultWriter::start_set(const SetRecords& set) {
@@ -202,7 +202,7 @@ std::string ResultWriter::abandon(const std::string& reason) {
     record.outcome.status = CaseStatus::kPartial;
     record.outcome.reason = reason;
   }
-  result_.cases.insert(result_.cases.end(), partial_.begin(), partial_.end());
+  result_.cases.append_range(partial_);
   if (!partial_.empty()) has_verdict_ = false;
   partial_.clear();
   write();

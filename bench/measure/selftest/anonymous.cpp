@@ -56,8 +56,7 @@ std::vector<std::string> private_names() {
     if (const char* const value = std::getenv(variable)) names.emplace_back(value);
   }
   std::erase(names, "");
-  std::sort(names.begin(), names.end(),
-            [](const auto& a, const auto& b) { return a.size() > b.size(); });
+  std::ranges::sort(names, [](const auto& a, const auto& b) { return a.size() > b.size(); });
   return names;
 }
 

@@ -59,8 +59,7 @@ std::string machine_text(const Machine& machine) {
   if (machine.gpus.empty()) return "GPUs:   no GPU can be used, so only the CPU path was checked\n";
   std::vector<std::string> kinds;
   for (const std::string& gpu : std::set(machine.gpus.begin(), machine.gpus.end())) {
-    kinds.push_back(
-        fmt::format("{} x {}", std::count(machine.gpus.begin(), machine.gpus.end(), gpu), gpu));
+    kinds.push_back(fmt::format("{} x {}", std::ranges::count(machine.gpus, gpu), gpu));
   }
   return hanging("GPUs:   ", join(kinds, "; ") + (machine.emulated ? " (emulated)" : "")) +
          hanging("Driver: ", fmt::format("{}; cuBLAS {}; NCCL {}", machine.driver, machine.cublas,
@@ -79,7 +78,7 @@ Report run_steps(const Settings& settings) {
   std::vector<StepKind> chosen;
   double shares = 0;
   for (const StepKind& step : kSteps) {
-    const bool named = std::count(settings.only.begin(), settings.only.end(), step.name) > 0;
+    const bool named = std::ranges::contains(settings.only, step.name);
     if (!named && !settings.only.empty() && step.run != &Steps::devices) continue;
     chosen.push_back(step);
     shares += step.seconds;
@@ -106,8 +105,8 @@ Report run_steps(const Settings& settings) {
 }
 
 std::ptrdiff_t Report::count(Verdict verdict) const {
-  return std::count_if(steps.begin(), steps.end(),
-                       [&](const Step& step) { return step.outcome.verdict == verdict; });
+  return std::ranges::count_if(steps,
+                               [&](const Step& step) { return step.outcome.verdict == verdict; });
 }
 
 std::string Report::text() const {

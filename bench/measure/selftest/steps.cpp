@@ -166,7 +166,7 @@ void Steps::begin(const std::string& name, Stamp deadline) {
 }
 
 ChildResult Steps::start(Command command) const {
-  command.variables.insert(variables_.begin(), variables_.end());
+  command.variables.insert_range(variables_);
   return run_child(command, out_ / (name_ + ".log"), deadline_, options_.stop_requested);
 }
 

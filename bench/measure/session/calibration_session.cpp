@@ -56,7 +56,7 @@ std::vector<Collective> collectives_to_measure(const CalibrationRequest& request
   for (const ChoiceConfig& choice : request.compressors) {
     if (!any_in_two_rounds({choice}) || group.topology(choice).hierarchical()) continue;
     for (const Collective round : {Collective::kAllToAll, Collective::kAllGather}) {
-      if (std::find(all.begin(), all.end(), round) == all.end()) all.push_back(round);
+      if (!std::ranges::contains(all, round)) all.push_back(round);
     }
   }
   return all;
@@ -131,7 +131,7 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   std::string rejection = unsupported_topology(request_.compressors, group_.places);
   if (!rejection.empty()) return rejection;
   network.all_pairs = any_in_two_rounds(request_.compressors) ||
-                      std::ranges::count(request_.collectives, Collective::kAllToAll) > 0;
+                      std::ranges::contains(request_.collectives, Collective::kAllToAll);
   announce(fmt::format("connecting {}", counted(control_.size(), "rank")));
   group_.ranks = control_.size();
   record_.hosts = control_.hosts();
@@ -162,7 +162,7 @@ bool CalibrationSession::measure() {
     return true;
   }
   const auto& variants = request_.variants;
-  if (std::find(variants.begin(), variants.end(), CostVariant::kBesideCompute) != variants.end()) {
+  if (std::ranges::contains(variants, CostVariant::kBesideCompute)) {
     make_load();
   }
   const Nanoseconds reserved = request_.measure_layers ? kOverlapPart * left() : 0.02 * left();
@@ -351,8 +351,8 @@ void CalibrationSession::announce(const std::string& phase) {
 bool CalibrationSession::stopped() {
   const std::vector<char> mine{static_cast<char>(stop_requested() ? 1 : 0)};
   const auto all = control_.all_gather(to_bytes(mine));
-  return std::any_of(all.begin(), all.end(),
-                     [](const std::string& rank) { return from_bytes<char>(rank)[0] != 0; });
+  return std::ranges::any_of(
+      all, [](const std::string& rank) { return from_bytes<char>(rank)[0] != 0; });
 }
 
 void CalibrationSession::write(bool complete) {

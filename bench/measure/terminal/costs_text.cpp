@@ -76,7 +76,7 @@ std::string costs_text(const Result& result, const std::filesystem::path& file) 
   const auto untimed = [](const CaseRecord& record) {
     return why_untimed(record.outcome.flags).has_value();
   };
-  if (std::any_of(result.cases.begin(), result.cases.end(), untimed)) return "";
+  if (std::ranges::any_of(result.cases, untimed)) return "";
   if (const std::string repeated = result.setup.value_or(RunSetup()).repeats; !repeated.empty())
     return fmt::format("Costs:  those of the run of {}, as are the plans\n", repeated);
   const std::string pinned = pinned_text(result);

@@ -109,8 +109,7 @@ class Attempt {
   // Afterwards only the trials that have passed are left.
   void await(PathStep step) {
     const auto open = [this] {
-      return std::find_if(trials_.begin(), trials_.end(),
-                          [](auto& entry) { return !entry.second.settled(); });
+      return std::ranges::find_if(trials_, [](auto& entry) { return !entry.second.settled(); });
     };
     const auto done = [&] { return open() == trials_.end(); };
     if (!detail::await_probes(done, std::min(limit_, kQuietWait)) && limit_ > kQuietWait) {
@@ -171,9 +170,8 @@ std::vector<WrongInterface> own_wrong_interfaces(const std::string& address,
                                                  const NetworkOptions& network,
                                                  const Routes& routes) {
   const std::vector<LocalAddress> all = detail::local_addresses();
-  const auto own = std::find_if(all.begin(), all.end(), [&](const LocalAddress& one) {
-    return one.endpoint.host() == address;
-  });
+  const auto own = std::ranges::find_if(
+      all, [&](const LocalAddress& one) { return one.endpoint.host() == address; });
   // An address on a loopback or dummy interface is meant to be routed over others.
   if (own == all.end() || !own->carries_traffic) return {};
   std::set<std::string> allowed{"", own->base_name()};
@@ -266,10 +264,9 @@ Connectivity check_connectivity(ControlPlane& control, const NetworkOptions& net
       {routes.sending.begin(), routes.sending.end()},
       failure_findings(failures, control.hosts(), first.addresses()),
       wrong_interface_findings(gather_wrong_interfaces(control, wrong_interfaces))};
-  std::stable_partition(
-      connectivity.interfaces.begin(), connectivity.interfaces.end(), [&](const auto& name) {
-        return !wrong_interfaces.empty() && name == wrong_interfaces.front().taken;
-      });
+  std::ranges::stable_partition(connectivity.interfaces, [&](const auto& name) {
+    return !wrong_interfaces.empty() && name == wrong_interfaces.front().taken;
+  });
   return connectivity;
 }
 

@@ -141,7 +141,7 @@ std::vector<Finding> wrong_interface_findings(const std::vector<WrongInterface>&
   for (const WrongInterface& one : wrong_interfaces) {
     auto& hosts = hosts_of[{one.receives, one.asked, excerpt(one.meant), excerpt(one.taken)}];
     const std::string host = excerpt(one.host, kMaxNameLength);
-    if (std::find(hosts.begin(), hosts.end(), host) == hosts.end()) hosts.push_back(host);
+    if (!std::ranges::contains(hosts, host)) hosts.push_back(host);
   }
   std::vector<Finding> findings;
   for (const auto& [key, hosts] : hosts_of) {

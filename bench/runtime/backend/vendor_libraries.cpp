@@ -10,7 +10,7 @@
 namespace mergewise {
 
 bool NvidiaDriver::has_blackwell() const {
-  return std::any_of(capabilities.begin(), capabilities.end(), [](int gpu) { return gpu >= 100; });
+  return std::ranges::any_of(capabilities, [](int gpu) { return gpu >= 100; });
 }
 
 NvidiaDriver query_nvidia_driver() {
@@ -37,8 +37,8 @@ NvidiaDriver query_nvidia_driver() {
 
 std::vector<int> usable_cuda_versions(const NvidiaDriver& driver) {
   // CUDA 13 dropped Volta. Still older GPUs do not count, because our kernels do not run on them.
-  const bool volta = std::any_of(driver.capabilities.begin(), driver.capabilities.end(),
-                                 [](int gpu) { return gpu >= 70 && gpu < 75; });
+  const bool volta =
+      std::ranges::any_of(driver.capabilities, [](int gpu) { return gpu >= 70 && gpu < 75; });
   if (volta || (driver.cuda > 0 && driver.cuda < 13000)) return {12};
   // Every release of 13 supports Blackwell, but only the last two of 12 do.
   if (driver.has_blackwell()) return {13, 12};

@@ -48,7 +48,7 @@ std::unique_ptr<Compute> make_compute(Backend& backend, const Workload& workload
     forward.push_back(times.forward(i));
     backward.push_back(times.backward(i));
   }
-  std::reverse(forward.begin(), forward.end());
+  std::ranges::reverse(forward);
   return backend.make_simulated_compute(std::move(forward), std::move(backward));
 }
 

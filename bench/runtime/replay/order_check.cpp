@@ -16,7 +16,7 @@ OrderCheck::OrderCheck(Device& device, std::size_t tensors,
       by_step_(tensors),
       flags_(device.allocate(static_cast<Bytes>(kRows * tensors))) {
   forward_step_.resize(tensors);
-  std::iota(by_step_.begin(), by_step_.end(), std::size_t{0});
+  std::ranges::iota(by_step_, std::size_t{0});
   std::ranges::sort(by_step_, {}, [this](std::size_t tensor) { return forward_step_[tensor]; });
   const std::vector<std::byte> set((kRows - kSet) * tensors, std::byte{1});
   device.upload(set.data(), flags_->data() + kSet * tensors, static_cast<Bytes>(set.size()));

@@ -48,7 +48,7 @@ bool replayable(const MergePlan& plan, int micro_batches) {
 std::size_t backward_buckets_of(const MergePlan& plan) {
   if (has_fixed_order(plan)) return plan.groups.size();
   if (const auto norm = norm_index(plan)) return *norm;
-  const auto first = std::find_if(plan.groups.begin(), plan.groups.end(), is_before_forward);
+  const auto first = std::ranges::find_if(plan.groups, is_before_forward);
   return static_cast<std::size_t>(first - plan.groups.begin());
 }
 

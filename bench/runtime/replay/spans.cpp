@@ -97,7 +97,7 @@ std::vector<TimeRange> stretches_of(const std::vector<MeasuredSpan>& spans,
                                     const std::vector<std::string>& activities) {
   std::vector<TimeRange> stretches;
   for (const MeasuredSpan& span : spans) {
-    if (std::find(activities.begin(), activities.end(), span.activity) != activities.end()) {
+    if (std::ranges::contains(activities, span.activity)) {
       stretches.emplace_back(span.begin, span.end);
     }
   }

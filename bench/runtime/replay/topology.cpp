@@ -26,8 +26,8 @@ RankSets ranks_by_host(const std::vector<std::string>& hosts) {
 }
 
 RankSets::const_iterator first_of_another_size(const RankSets& sets) {
-  return std::find_if(sets.begin(), sets.end(),
-                      [&](const auto& set) { return set.size() != sets.front().size(); });
+  return std::ranges::find_if(sets,
+                              [&](const auto& set) { return set.size() != sets.front().size(); });
 }
 
 }  // namespace

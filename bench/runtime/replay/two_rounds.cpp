@@ -39,7 +39,7 @@ TwoRounds::TwoRounds(BlockCompressor& compressor, Communicator& communicator,
                   "the topology is that of the communicator's ranks");
   for (std::uint32_t sender = 0; sender < senders_; ++sender) {
     const std::vector<int>& ranks = topology.senders[sender];
-    const auto found = std::find(ranks.begin(), ranks.end(), communicator.rank());
+    const auto found = std::ranges::find(ranks, communicator.rank());
     if (found == ranks.end()) continue;
     sender_ = sender;
     place_ = static_cast<std::uint32_t>(found - ranks.begin());

@@ -296,7 +296,7 @@ void Replayer::compare(const PreparedPlan& plan, std::size_t offset, const char*
     const std::size_t element = offset + (first + place) / floats;
     std::size_t bucket = 0;
     while (element - plan.buckets.at(bucket).offset >= plan.buckets[bucket].count) ++bucket;
-    const auto behind = std::upper_bound(offsets_.begin(), offsets_.end(), element);
+    const auto behind = std::ranges::upper_bound(offsets_, element);
     const auto tensor = static_cast<std::size_t>(behind - offsets_.begin()) - 1;
     throw wrong_data(communicator_, plan.strategy,
                      fmt::format("bucket {}, tensor {} (in ready order), element {}: {} is {} "

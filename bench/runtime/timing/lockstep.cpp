@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <numeric>
+#include <functional>
 #include <utility>
 
 namespace mergewise {
@@ -20,13 +20,13 @@ std::vector<double> longest_and_balance(const std::vector<std::string>& all, int
   double ranks = 0;
   for (const std::string& bytes : all) {
     const auto values = from_bytes<double>(bytes);
-    sum = std::accumulate(values.begin(), values.end(), sum);
+    sum = std::ranges::fold_left(values, sum, std::plus());
     ranks += values.empty() ? 0 : 1;
     MERGEWISE_CHECK(values.empty() || values.size() == longest.size(),
                     "all ranks run as many iterations");
     for (std::size_t i = 0; i < values.size(); ++i) longest[i] = std::max(longest[i], values[i]);
   }
-  const double slowest = std::accumulate(longest.begin(), longest.end(), 0.0);
+  const double slowest = std::ranges::fold_left(longest, 0.0, std::plus());
   longest.push_back(slowest > 0 ? sum / ranks / slowest : 1);
   return longest;
 }

@@ -76,7 +76,7 @@ bool lies_in(const ActivitySpan& work, const StampedSpan& span) {
 }
 
 bool is_packing(const ActivitySpan& work, const IterationStamps& iteration) {
-  return std::any_of(iteration.spans.begin(), iteration.spans.end(), [&](const StampedSpan& span) {
+  return std::ranges::any_of(iteration.spans, [&](const StampedSpan& span) {
     return span.lane == Lane::kCompute && !is_compute(span.activity) && lies_in(work, span);
   });
 }
@@ -120,7 +120,7 @@ Observation decode_observation(const std::string& bytes) {
 // A rank that takes no part has no bytes.
 std::string mean_observation(const std::vector<std::string>& all) {
   const auto count = static_cast<double>(
-      std::count_if(all.begin(), all.end(), [](const auto& bytes) { return !bytes.empty(); }));
+      std::ranges::count_if(all, [](const auto& bytes) { return !bytes.empty(); }));
   Observation mean;
   for (const std::string& bytes : all) {
     if (bytes.empty()) continue;

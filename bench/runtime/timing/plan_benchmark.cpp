@@ -69,11 +69,10 @@ class PlanBenchmark {
   // The baseline comes first, after the case whose verification it shares.
   [[nodiscard]] std::vector<std::size_t> verification_order() const {
     std::vector<std::size_t> order(cases_.size());
-    std::iota(order.begin(), order.end(), std::size_t{0});
+    std::ranges::iota(order, std::size_t{0});
     if (const auto first = settings_.baseline) {
-      std::stable_partition(order.begin(), order.end(), [&](std::size_t i) {
-        return i == *first || i == cases_[*first].same_plan_as;
-      });
+      std::ranges::stable_partition(
+          order, [&](std::size_t i) { return i == *first || i == cases_[*first].same_plan_as; });
     }
     return order;
   }
@@ -214,7 +213,7 @@ class PlanBenchmark {
     if (!std::exchange(alone_interleaved_, true)) samples.clear();
     turn_to_compute_alone();
     const auto block = run_compute_alone(iterations);
-    samples.insert(samples.end(), block.begin(), block.end());
+    samples.append_range(block);
     if (settings_.rounds_per_compute_alone == 1)
       result_.compute_alone_rounds_ns.push_back(median(block));
   }
@@ -238,8 +237,8 @@ class PlanBenchmark {
         turns.push_back(kComputeAlone);
       shuffle(turns, random_);
       if (baseline_time() > 0 && ranks_.remaining() < reserve())
-        std::stable_partition(turns.begin(), turns.end(),
-                              [&](std::size_t i) { return i == settings_.baseline; });
+        std::ranges::stable_partition(turns,
+                                      [&](std::size_t i) { return i == settings_.baseline; });
       for (const std::size_t i : turns) {
         if (ranks_.interrupted()) break;
         if (i == kComputeAlone) {

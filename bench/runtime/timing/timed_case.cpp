@@ -104,7 +104,7 @@ void TimedCase::warm_up(const WarmupHooks& hooks) {
   Warmup verdict = Warmup::kContinue;
   while (verdict == Warmup::kContinue && !ranks_.interrupted() && hooks.has_time()) {
     const auto steps = ranks_.run_block(plan_, block());
-    result_.warmup_ns.insert(result_.warmup_ns.end(), steps.begin(), steps.end());
+    result_.warmup_ns.append_range(steps);
     medians.push_back(median(steps));
     result_.estimate_ns = medians.back();
     verdict = judge_warmup(settings_.warmup, medians);
@@ -154,7 +154,7 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
   const bool records = records_timed_steps_ && recorded_steps_ < kRecordedSamples;
   const auto steps = records ? record_block(count) : ranks_.run_block(plan_, count);
   if (settings_.has_link) add_overrun(before, steps.size());
-  result_.samples_ns.insert(result_.samples_ns.end(), steps.begin(), steps.end());
+  result_.samples_ns.append_range(steps);
   result_.rounds.push_back(steps.size());
 
   result_.estimate_ns = median(result_.samples_ns);
@@ -191,8 +191,8 @@ void TimedCase::compare_launches() {
     auto graph = std::exchange(plan_.graph, nullptr);
     const auto without = ranks_.run_block(plan_, half_block());
     plan_.graph = std::move(graph);
-    graphs.insert(graphs.end(), with.begin(), with.end());
-    pieces.insert(pieces.end(), without.begin(), without.end());
+    graphs.append_range(with);
+    pieces.append_range(without);
   }
   result_.launches = LaunchTimes{median(graphs), median(pieces)};
 }

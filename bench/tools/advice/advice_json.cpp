@@ -39,7 +39,7 @@ nlohmann::json terms_json(const SettingAdvice& advice) {
     if (!candidate.shards()) continue;
     for (const SwitchName& used : switches_of(candidate.fsdp(), advice.question.training)) {
       const nlohmann::json term{{"name", used.name}, {"meaning", used.meaning}};
-      if (std::find(terms.begin(), terms.end(), term) == terms.end()) terms.push_back(term);
+      if (!std::ranges::contains(terms, term)) terms.push_back(term);
     }
   }
   return terms;

@@ -121,7 +121,7 @@ class SettingsTableWriter {
   }
 
   void add_row(std::size_t index) {
-    if (std::ranges::count(table_.rows, std::optional(index), &AdviceRow::candidate) > 0) return;
+    if (std::ranges::contains(table_.rows, std::optional(index), &AdviceRow::candidate)) return;
     const Candidate& candidate = all_[index];
     Cells cells = cells_of(candidate);
     cells.name = name_text(index);

@@ -74,8 +74,8 @@ const json& setting_that_gains_most(const json& settings) {
   const auto interest = [](const json& setting) {
     return std::pair(advised_saving(setting), setting.at("outcome") == "undecided");
   };
-  return *std::max_element(settings.begin(), settings.end(),
-                           [&](const json& a, const json& b) { return interest(a) < interest(b); });
+  return *std::ranges::max_element(
+      settings, [&](const json& a, const json& b) { return interest(a) < interest(b); });
 }
 
 std::string list_items(const std::vector<std::string>& sentences) {

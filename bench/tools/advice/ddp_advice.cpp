@@ -110,7 +110,7 @@ class DdpAdviceWriter {
 
   // Returns a text such as " with topk", or "" if no other compressor could save more.
   [[nodiscard]] std::string compared_compressors() const {
-    const bool has_int8 = std::ranges::count(all_, Loss::kInt8, &Candidate::loss) > 0;
+    const bool has_int8 = std::ranges::contains(all_, Loss::kInt8, &Candidate::loss);
     if ((has_int8 && !question_.is_limited) || !leaves_a_gain(advice_)) return "";
     std::vector<std::string> names;
     for (const std::size_t index : choice_.lossy) names.emplace_back(all_[index].compressor());

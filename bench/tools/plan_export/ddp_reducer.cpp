@@ -41,7 +41,7 @@ DdpReducer::DdpReducer(const Profile& profile, bool find_unused)
   costs_.tensors = std::vector<ProfileTensor>();
   TensorList order = ddp_order(profile, find_unused);
   for (std::size_t place = 0; place < order.size(); ++place) place_[order[place]] = place;
-  if (find_unused) std::reverse(order.begin(), order.end());
+  if (find_unused) std::ranges::reverse(order);
   types_ = by_type(profile, order);
   for (std::size_t type = 0; type < types_.size(); ++type) {
     for (const std::size_t tensor : types_[type]) type_of_[tensor] = type;
@@ -61,7 +61,7 @@ std::vector<TensorList> DdpReducer::buckets(const std::vector<Bytes>& caps) cons
       filled += bytes(tensor);
       const bool full = filled >= caps[cap];
       if (!full && tensor != tensors.back()) continue;
-      if (find_unused_) std::reverse(bucket.begin(), bucket.end());
+      if (find_unused_) std::ranges::reverse(bucket);
       // When DDP rebuilds its buckets, those that never fill up are sent after all others.
       const std::size_t turn = place_[bucket.back()] + (full || find_unused_ ? 0 : tensor_count());
       by_turn[turn] = std::exchange(bucket, {});
@@ -101,7 +101,7 @@ std::vector<Bytes> DdpReducer::caps_of(const std::vector<TensorList>& planned,
     if (cap > 0) caps.push_back(cap);
   }
   if (caps.empty()) caps.push_back(1);
-  if (find_unused_) std::reverse(caps.begin(), caps.end());
+  if (find_unused_) std::ranges::reverse(caps);
   return caps;
 }
 

@@ -45,7 +45,7 @@ std::vector<TensorList> tensors_by_bucket(const MergePlan& plan, const TensorLis
 /// Returns a list that gives the same buckets and has a cap of at least 1 MiB, as torch.compile
 /// requires.
 std::vector<Bytes> fit_for_compile(const DdpReducer& reducer, std::vector<Bytes> caps) {
-  if (*std::max_element(caps.begin(), caps.end()) >= kMebibyte) return caps;
+  if (*std::ranges::max_element(caps) >= kMebibyte) return caps;
   const std::vector<TensorList> buckets = reducer.buckets(caps);
   std::vector<Bytes> raised = caps;
   raised.back() = kMebibyte;
@@ -59,7 +59,7 @@ void follow_caps(const DdpReducer& reducer, const Profile& profile, DdpPlan& pla
   TensorList order;
   std::vector<std::size_t> ends;
   for (const TensorList& bucket : reducer.buckets(plan.caps)) {
-    order.insert(order.end(), bucket.begin(), bucket.end());
+    order.append_range(bucket);
     ends.push_back(order.size());
   }
   plan.profile = in_order(profile, order);

@@ -65,9 +65,9 @@ void compare(Recommendation& found) {
   if (measured.size() > 1) {
     found.runner_up_slower = slower_by(measured[1], measured[0]);
   }
-  const auto per_tensor = std::find_if(
-      measured.begin(), measured.end(),
-      [](const CaseRecord& record) { return record.choice.strategy == kPerTensorBaseline; });
+  const auto per_tensor = std::ranges::find_if(measured, [](const CaseRecord& record) {
+    return record.choice.strategy == kPerTensorBaseline;
+  });
   if (per_tensor == measured.end()) return;
   if (measured.size() == 1) {
     // Either all strategies gave the same plan, or the other plans failed, which allows no verdict.
@@ -88,8 +88,8 @@ void compare(Recommendation& found) {
 Flags distrusted_flags(const std::vector<CaseRecord>& measured, bool one_host) {
   Flags flags;
   const auto has = [&](const Flag flag) {
-    return std::any_of(measured.begin(), measured.end(),
-                       [&](const CaseRecord& record) { return record.outcome.flags.has(flag); });
+    return std::ranges::any_of(
+        measured, [&](const CaseRecord& record) { return record.outcome.flags.has(flag); });
   };
   for (const Flag flag : kDistrusted) {
     if (has(flag)) flags.add(flag);

@@ -33,7 +33,7 @@ std::string difference_text(const Difference& difference, const CaseRecord& base
 }
 
 const CaseRecord& wfbp_case(const Recommendation& found) {
-  return *std::find_if(found.measured.begin(), found.measured.end(), [](const CaseRecord& record) {
+  return *std::ranges::find_if(found.measured, [](const CaseRecord& record) {
     return record.choice.strategy == kPerTensorBaseline;
   });
 }

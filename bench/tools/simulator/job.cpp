@@ -56,7 +56,7 @@ std::optional<FsdpSetting> stated_sharding(const Simulation& simulation, const J
     if (!job.workload.model || size_of(own.param_dtype) == size_of(usual.param_dtype))
       named.push_back(own);
   }
-  return FsdpSetting{named.empty() || std::ranges::count(named, usual) > 0 ? usual : named.front(),
+  return FsdpSetting{named.empty() || std::ranges::contains(named, usual) ? usual : named.front(),
                      dense.grad_dtype()};
 }
 
@@ -101,7 +101,7 @@ StatedSetting stated_setting(const SimulateConfig& config) {
   });
   if (stated.entries.empty()) stated.rules = entries_of_one_rule(all);
   const auto of_ddp = std::ranges::count(all, std::string(kDdpBaseline), &ChoiceConfig::id);
-  const bool has_plain_ddp = std::ranges::count(all, ChoiceConfig{kDdpBaseline, {}}) > 0;
+  const bool has_plain_ddp = std::ranges::contains(all, ChoiceConfig{kDdpBaseline, {}});
   if (config.names_parallelism || config.parallelism == DataParallelism::kFsdp) {
     stated.parallelism = config.parallelism;
   } else if (implied_parallelism(all) == DataParallelism::kFsdp) {

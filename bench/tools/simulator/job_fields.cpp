@@ -113,7 +113,7 @@ std::vector<std::string> flag_names(const std::set<JobInput>& inputs) {
 std::set<JobInput> inputs_of_flags(const std::vector<std::string>& flags) {
   std::set<JobInput> inputs;
   for (const InputNames& names : kInputNames) {
-    if (std::ranges::count(flags, std::string(names.flag)) > 0) inputs.insert(names.input);
+    if (std::ranges::contains(flags, std::string(names.flag))) inputs.insert(names.input);
   }
   return inputs;
 }

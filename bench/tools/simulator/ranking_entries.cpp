@@ -15,7 +15,7 @@ constexpr std::array<std::pair<const char*, const char*>, 3> kOnceInAStep{
     {{"sync", "last"}, {"reshard_after_forward", "false"}, {"reshard_after_backward", "false"}}};
 
 bool is_listed(const ChoiceConfig& entry, const std::vector<ChoiceConfig>& entries) {
-  return std::ranges::count(entries, entry) > 0;
+  return std::ranges::contains(entries, entry);
 }
 
 }  // namespace

@@ -62,7 +62,7 @@ std::vector<Scenario> scenarios_of(const Simulation& simulation,
       }
       const std::vector<std::size_t>& own = workload.networks;
       for (std::size_t index = 0; index < simulation.networks.size(); ++index) {
-        if (!own.empty() && std::find(own.begin(), own.end(), index) == own.end()) continue;
+        if (!own.empty() && !std::ranges::contains(own, index)) continue;
         const SimulatedNetwork& network = simulation.networks[index];
         for (const int ranks : simulation.ranks) {
           scenarios.push_back({&workload, &compressor, &network, ranks, &strategies});

@@ -88,8 +88,8 @@ SimulatedWorkload with_own_times(const WorkloadConfig& workload, const SimulateC
 }
 
 bool has_model(const SimulateConfig& config) {
-  return std::any_of(config.workloads.begin(), config.workloads.end(),
-                     [](const WorkloadConfig& workload) { return !workload.model.empty(); });
+  return std::ranges::any_of(
+      config.workloads, [](const WorkloadConfig& workload) { return !workload.model.empty(); });
 }
 
 // Each entry is an accelerator and the indices of the networks that use it. No index means all.
@@ -129,8 +129,7 @@ Accelerators choose_accelerators(const SimulateConfig& config, Simulation& simul
                       "choose one with `accelerators`",
                       network.cluster.name, id));
     }
-    auto found = std::find_if(chosen.begin(), chosen.end(),
-                              [&](const auto& entry) { return entry.first == id; });
+    auto found = std::ranges::find_if(chosen, [&](const auto& entry) { return entry.first == id; });
     if (found == chosen.end()) {
       found = chosen.insert(found, {id, {}});
       for (const std::string& note : accelerator_notes(id)) simulation.notes.push_back(note);
@@ -268,7 +267,7 @@ std::size_t entry_of_compressor(const SimulateConfig& config, const std::string&
 void check_compressors(const SimulateConfig& config, const Simulation& simulation) {
   const auto has_gpu = [](const SimulatedNetwork& network) { return network.kernels.has_value(); };
   const std::vector<SimulatedNetwork>& networks = simulation.networks;
-  if (!networks.empty() && std::all_of(networks.begin(), networks.end(), has_gpu)) return;
+  if (!networks.empty() && std::ranges::all_of(networks, has_gpu)) return;
   for (const ChoiceConfig& compressor : config.compressors) {
     const std::string& id = compressor.id;
     if (id == "none") continue;

@@ -101,7 +101,7 @@ std::string topology_text(SimulatedCases cases) {
 }
 
 std::string scaled_costs_sentence(SimulatedCases cases) {
-  const auto count = std::count_if(cases.begin(), cases.end(), has_scaled_costs);
+  const auto count = std::ranges::count_if(cases, has_scaled_costs);
   if (count == 0) return "";
   return fmt::format(
       "In {} the costs are scaled: a size, rank count or collective was not measured, "
@@ -134,7 +134,7 @@ std::string modeled_costs_text(SimulatedCases cases) {
 std::string remarks_text(SimulatedCases cases) {
   std::string text = modeled_costs_text(cases) + topology_text(cases) + scaled_costs_text(cases) +
                      slowdown_text(cases);
-  if (const auto count = std::count_if(cases.begin(), cases.end(), is_wasteful); count > 0) {
+  if (const auto count = std::ranges::count_if(cases, is_wasteful); count > 0) {
     text +=
         wrapped_line(fmt::format("In {}, the compressor sends more bytes than no compression does.",
                                  counted(count, "case")));

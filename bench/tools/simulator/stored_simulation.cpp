@@ -27,7 +27,7 @@ Simulation stored_simulation(const nlohmann::json& document, const std::filesyst
     return keys.contains(key_of(JobInput::kGpu));
   };
   const nlohmann::json& settings = advice.at("settings");
-  if (std::any_of(settings.begin(), settings.end(), assumes_gpu)) config.accelerator_names.clear();
+  if (std::ranges::any_of(settings, assumes_gpu)) config.accelerator_names.clear();
   Simulation simulation = load_simulation(config, framework);
   simulation.tries_compressors = request.value("tries_compressors", true);
   return simulation;

@@ -80,7 +80,7 @@ std::vector<float> download_floats(Device& device, const std::byte* from, std::s
 
 // The inputs are exact in every precision, but outputs and Winograd's transforms are rounded.
 float tolerance_for(const std::vector<float>& expected, GemmPrecision precision) {
-  const auto [lowest, highest] = std::minmax_element(expected.begin(), expected.end());
+  const auto [lowest, highest] = std::ranges::minmax_element(expected);
   return std::max(-*lowest, *highest) * (precision == GemmPrecision::kFp32 ? 0.001F : 0.02F);
 }
 

@@ -30,7 +30,7 @@ void select_by(HostRun run, TopKScratch<Index>& scratch, std::span<const float> 
   stats->nans += static_cast<std::uint64_t>(counts.nans);
   // Infinities are selected first, so more can remain only if every selected value is infinite.
   const auto infinite = [](std::span<const float> some) {
-    return static_cast<std::uint64_t>(std::count_if(some.begin(), some.end(), is_infinite));
+    return static_cast<std::uint64_t>(std::ranges::count_if(some, is_infinite));
   };
   const std::uint64_t of_sent = infinite(sent);
   stats->infinities += k > 0 && of_sent == k ? infinite(values) : of_sent;

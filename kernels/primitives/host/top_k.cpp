@@ -312,7 +312,7 @@ class TopKSelection {
       part.complete = found.taken == room;
     });
     const bool complete =
-        std::all_of(parts_.begin(), parts_.end(), [](const Part& part) { return part.complete; });
+        std::ranges::all_of(parts_, [](const Part& part) { return part.complete; });
     MERGEWISE_CHECK(complete, "top_k: the input changed during the call");
   }
 

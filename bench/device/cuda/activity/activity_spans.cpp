@@ -21,7 +21,7 @@ std::vector<ActivitySpan> activity_spans(const std::vector<ActivityRecord>& reco
     }
     spans.push_back({role->second, record.begin, record.end});
   }
-  std::sort(spans.begin(), spans.end(), [](const ActivitySpan& a, const ActivitySpan& b) {
+  std::ranges::sort(spans, [](const ActivitySpan& a, const ActivitySpan& b) {
     return std::tie(a.role, a.begin, a.end) < std::tie(b.role, b.begin, b.end);
   });
   return spans;

@@ -181,10 +181,9 @@ void NcclWatchdog::watch() {
 void NcclWatchdog::drop_ended() {
   // Calls end in order, so a binary search suffices. That matters because enqueueing waits for this
   // lock.
-  const auto running =
-      std::partition_point(pending_.begin(), pending_.end(), [](const Pending& pending) {
-        return pending.end != nullptr && cudaEventQuery(pending.end.get()) != cudaErrorNotReady;
-      });
+  const auto running = std::ranges::partition_point(pending_, [](const Pending& pending) {
+    return pending.end != nullptr && cudaEventQuery(pending.end.get()) != cudaErrorNotReady;
+  });
   if (running != pending_.begin()) since_ = now();
   for (auto ended = pending_.begin(); ended != running; ++ended) {
     idle_events_.push_back(std::move(ended->end));

@@ -255,7 +255,7 @@ trainer = L.Trainer(strategy=strategy, accumulate_grad_batches={}{})  # Add num_
 
 std::string why_no_fsdp_code(const ShardedModel& model, const Sharding& sharding,
                              Framework framework) {
-  if (std::ranges::count(kVouchedClasses, model.architecture) == 0)
+  if (!std::ranges::contains(kVouchedClasses, model.architecture))
     return "it is tested only for Llama, Mistral, Qwen, Gemma and GPT-2 of Transformers";
   if (std::ranges::any_of(model.profile.segments, &ModelSegment::quantized_bytes))
     return "it is not tested with quantized weights";

@@ -154,7 +154,7 @@ std::string fsdp_change_code(const Sharding& from, const Sharding& to, Framework
     lines.emplace_back("sync_each_batch=False");
   } else {
     lines.emplace_back("# Before each micro-batch, where `last` marks the last one of a step:");
-    lines.insert(lines.end(), each.begin(), each.end());
+    lines.append_range(each);
   }
   return join(lines, "\n");
 }

@@ -61,7 +61,7 @@ class ShardedWriter {
       write_too_large();
     }
     if (baseline_.shards()) notes_.push_back(fmt::format("DDP needs {}.", need_text(ddp)));
-    advice_.notes.insert(advice_.notes.begin(), notes_.begin(), notes_.end());
+    advice_.notes.insert_range(advice_.notes.begin(), notes_);
   }
 
  private:

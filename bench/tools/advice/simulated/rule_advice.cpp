@@ -48,7 +48,7 @@ std::vector<ChoiceConfig> starting_points(const std::vector<ChoiceConfig>& state
   const char* const tuned = framework_rule(present.id)->tuned;
   std::vector<ChoiceConfig> points;
   const auto add = [&](const ChoiceConfig& rule) {
-    if (std::ranges::count(points, complete_options(rule), complete_options) == 0)
+    if (!std::ranges::contains(points, complete_options(rule), complete_options))
       points.push_back(rule);
   };
   for (const ChoiceConfig& entry : stated) {

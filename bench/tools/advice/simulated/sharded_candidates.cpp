@@ -270,8 +270,7 @@ SettingAdvice advise_with_sharding(Question question, const Job& job,
     if (ddp->lower_bound) keep_default_if_it_fits(sharded, training);
     small_gain = add_rivals_of_ddp(question, sharded);
     // The answer then says what the smallest setting needs.
-    if (std::ranges::none_of(all, &Candidate::fits))
-      all.insert(all.end(), sharded.begin(), sharded.end());
+    if (std::ranges::none_of(all, &Candidate::fits)) all.append_range(sharded);
   } else {
     // With unknown activations, DDP may only seem to fit.
     std::erase_if(all, [&](const Candidate& candidate) {
@@ -282,7 +281,7 @@ SettingAdvice advise_with_sharding(Question question, const Job& job,
       small_gain = add_rivals_of_ddp(question, sharded);
       sharded.resize(1);
     }
-    all.insert(all.begin(), sharded.begin(), sharded.end());
+    all.insert_range(all.begin(), sharded);
   }
   const bool gathers_fp32 = !workload.model && must_shard && !sharded.empty() &&
                             sharded[0].sharding().param_dtype == DType::kFloat32;

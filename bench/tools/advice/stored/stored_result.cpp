@@ -26,7 +26,7 @@ namespace {
 bool has_other_advice(const nlohmann::json& advice, std::optional<Framework> framework) {
   if (!framework || advice.is_null()) return false;
   const nlohmann::json& settings = advice.at("settings");
-  return std::any_of(settings.begin(), settings.end(), [&](const nlohmann::json& setting) {
+  return std::ranges::any_of(settings, [&](const nlohmann::json& setting) {
     return setting.value("framework", "") != rules_of(*framework).id;
   });
 }

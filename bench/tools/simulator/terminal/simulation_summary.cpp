@@ -128,7 +128,7 @@ std::vector<std::string> workload_row(SimulatedCases cases, std::span<const JobR
           by_wfbp.text(),
           by_single.text(),
           gains.empty() ? "-" : factor(median(gains)),
-          gains.empty() ? "-" : factor(*std::max_element(gains.begin(), gains.end()))};
+          gains.empty() ? "-" : factor(*std::ranges::max_element(gains))};
 }
 
 // Returns "" if each workload has one scenario, and the table of gains has a row for each.

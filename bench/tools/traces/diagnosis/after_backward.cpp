@@ -89,7 +89,7 @@ Nanoseconds cost_of_reductions(const TracedStep& step, const StepReductions& sen
   const bool after_each_pass =
       std::abs(total_volume(sent.before) - earlier_passes * once) < once / 100;
   Reductions all = after_each_pass ? sent.before : Reductions{};
-  all.insert(all.end(), sent.after.begin(), sent.after.end());
+  all.append_range(sent.after);
   const bool many = sent.after.size() >= kManyCollectives;
   std::vector<TimeRange> lost;
   for (const TracedCollective* one : all) {

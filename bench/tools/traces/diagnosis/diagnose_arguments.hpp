@@ -37,7 +37,7 @@ struct DiagnoseArguments {
                                  "--world-size=" + std::to_string(given.world_size),
                                  given.report ? "--report=1" : "--report=0",
                                  "--"};
-  words.insert(words.end(), given.files.begin(), given.files.end());
+  words.append_range(given.files);
   return words;
 }
 

@@ -127,9 +127,9 @@ Lateness steadily_late_ranks(const WaitTable& waits, Nanoseconds min_lateness, d
   const std::vector<Nanoseconds> means = mean_waits(waits);
   const Nanoseconds pooled = pooled_deviation(waits, means);
   std::vector<std::size_t> order(means.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::stable_sort(order.begin(), order.end(),
-                   [&](std::size_t a, std::size_t b) { return means[a] < means[b]; });
+  std::ranges::iota(order, std::size_t{0});
+  std::ranges::stable_sort(order,
+                           [&](std::size_t a, std::size_t b) { return means[a] < means[b]; });
   Lateness least;
   for (std::size_t count = order.size() / 2; count > 0; --count) {
     const std::span<const std::size_t> on_time = std::span(order).subspan(count);
@@ -151,7 +151,7 @@ Lateness ranks_that_stall(const WaitTable& waits) {
   std::vector<std::size_t> stalls(ranks);
   double probability = 0;
   for (const auto& step : waits) {
-    const Nanoseconds longest = *std::max_element(step.begin(), step.end());
+    const Nanoseconds longest = *std::ranges::max_element(step);
     found.by += longest / static_cast<double>(waits.size());
     for (std::size_t rank = 0; rank < ranks; ++rank) {
       if (step[rank] >= longest / 2) continue;
@@ -159,7 +159,7 @@ Lateness ranks_that_stall(const WaitTable& waits) {
       probability += 1 / static_cast<double>(ranks * waits.size());
     }
   }
-  found.late_steps = *std::max_element(stalls.begin(), stalls.end());
+  found.late_steps = *std::ranges::max_element(stalls);
   for (std::size_t rank = 0; rank < ranks; ++rank) {
     if (stalls[rank] == found.late_steps) found.ranks.push_back(rank);
   }

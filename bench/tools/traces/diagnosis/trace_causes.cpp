@@ -161,7 +161,7 @@ void TraceFindings::add_idle() {
   // Python always leaves some gaps between the operations on a CPU.
   if (lacks_kernels() || !(rank.on_device ? matters(listed) : often_idle(listed))) return;
   HostTimes host;
-  for (const TracedStep& step : rank.steps) host.insert(step.host.begin(), step.host.end());
+  for (const TracedStep& step : rank.steps) host.insert_range(step.host);
   for (auto& part : host) {
     part.second = usual([&](const TracedStep& step) {
       return step.host.contains(part.first) ? step.host.at(part.first) : 0;
@@ -181,8 +181,7 @@ void TraceFindings::add_idle() {
 void TraceFindings::add_pipeline() {
   if (const Lateness& heavy = verdict_.heavy; !heavy.ranks.empty()) {
     std::vector<std::size_t> ranks;
-    for (const std::size_t stage : heavy.ranks)
-      ranks.insert(ranks.end(), run_.stages[stage].begin(), run_.stages[stage].end());
+    for (const std::size_t stage : heavy.ranks) ranks.append_range(run_.stages[stage]);
     const Nanoseconds step = diagnosis_.whole(ranks[0]);
     const bool one = heavy.ranks.size() == 1;
     diagnosis_.causes.push_back(
@@ -281,8 +280,7 @@ void TraceFindings::sort_causes() {
     if (promoted && often_idle(common_idle)) return 2 * whole_;
     return idle && late_first ? std::min(cause.ns, late) : cause.ns;
   };
-  std::stable_sort(causes.begin(), causes.end(),
-                   [&](auto& a, auto& b) { return precedence(a) > precedence(b); });
+  std::ranges::stable_sort(causes, [&](auto& a, auto& b) { return precedence(a) > precedence(b); });
 }
 
 void TraceFindings::find_causes() {

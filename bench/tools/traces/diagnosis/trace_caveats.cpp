@@ -12,8 +12,8 @@ namespace mergewise::detail {
 namespace {
 
 bool knows_bucket_sizes(const RankMetrics& metrics) {
-  return std::all_of(metrics.buckets.begin(), metrics.buckets.end(),
-                     [](const BucketMetrics& bucket) { return bucket.bytes > 0; });
+  return std::ranges::all_of(metrics.buckets,
+                             [](const BucketMetrics& bucket) { return bucket.bytes > 0; });
 }
 
 /// Lists the ranks that have no trace, such as "1 to 3, 5".

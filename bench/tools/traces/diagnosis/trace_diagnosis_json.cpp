@@ -153,7 +153,7 @@ json traced_timeline(const TraceDiagnosis& diagnosis) {
       }
     }
   }
-  const auto [first, last] = std::minmax_element(times.begin(), times.end());
+  const auto [first, last] = std::ranges::minmax_element(times);
   json timeline{{"step", run.ranks.front().steps[diagnosis.metrics.typical_step].number},
                 {"end_ns", whole_ns(*last - *first)}};
   for (std::size_t i = 0; i < run.ranks.size(); ++i) {
@@ -199,7 +199,7 @@ json rank_numbers(const TracedRun& run, const std::vector<std::size_t>& ranks) {
   std::vector<std::int64_t> numbers;
   numbers.reserve(ranks.size());
   for (const std::size_t rank : ranks) numbers.push_back(run.ranks[rank].rank.value_or(0));
-  std::sort(numbers.begin(), numbers.end());
+  std::ranges::sort(numbers);
   return numbers;
 }
 

@@ -51,7 +51,7 @@ void share_the_link(MatchedStep& step) {
   for (std::size_t i = 0; i < wire.size(); ++i) {
     edges.insert(edges.end(), {{wire[i].first, i}, {wire[i].second, i}});
   }
-  std::sort(edges.begin(), edges.end());
+  std::ranges::sort(edges);
   std::vector<std::optional<Nanoseconds>> served_at_start(wire.size());
   Nanoseconds served = 0;  // the link time of a collective that was always in flight
   Nanoseconds before = 0;
@@ -188,7 +188,7 @@ std::size_t rank_that_waits_least(const TracedRun& run, const std::vector<StepWa
     waits.emplace_back(median_by_index(steps.size(), wait_in), 0);
     for (const StepWaits& step : steps) waits.back().second += step.waits[rank];
   }
-  return static_cast<std::size_t>(std::min_element(waits.begin(), waits.end()) - waits.begin());
+  return static_cast<std::size_t>(std::ranges::min_element(waits) - waits.begin());
 }
 
 }  // namespace
@@ -209,8 +209,8 @@ RunMetrics metrics_of(const TracedRun& run) {
   }
   const std::vector<TracedStep>& traced = run.ranks[metrics.reference].steps;
   std::vector<std::size_t> order(count);
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
+  std::ranges::iota(order, std::size_t{0});
+  std::ranges::stable_sort(order, [&](std::size_t a, std::size_t b) {
     return traced[a].duration() < traced[b].duration();
   });
   metrics.typical_step = order[count / 2];

@@ -36,7 +36,7 @@ void keep_settings(const std::vector<Candidate>& all, std::size_t advised, Nanos
     if (i == 0 || i == advised || !matched) diagnosis.settings.push_back(all[i]);
   }
   std::vector<std::size_t> shown(diagnosis.settings.size());
-  std::iota(shown.begin(), shown.end(), std::size_t{0});
+  std::ranges::iota(shown, std::size_t{0});
   diagnosis.table =
       advice_table(diagnosis.settings, {shown, 0, diagnosis.advised_setting, compute_ns, true},
                    diagnosis.training);
@@ -198,7 +198,7 @@ void TraceFindings::advise_on_traffic() {
                       rank_.names_fsdp2 ? " with `mergewise.compress_gradients`" : ""));
     }
   } else if (rank_.names_fsdp &&
-             std::ranges::count(diagnosis_.traffic, GroupKind::kShards, &GroupTraffic::kind) > 0) {
+             std::ranges::contains(diagnosis_.traffic, GroupKind::kShards, &GroupTraffic::kind)) {
     diagnosis_.advice.emplace_back(
         "FSDP's switches will not help: its transfers are exposed for less than 2 % of the step.");
   }

@@ -56,7 +56,7 @@ class ReasonFinder {
   [[nodiscard]] Explanation explanation() const {
     constexpr std::array kReasons{Reason::kDataLoader, Reason::kSlowerKernels, Reason::kHostGaps,
                                   Reason::kSlowerCollectives};
-    const auto* const most = std::max_element(excess_.begin(), excess_.end());
+    const auto* const most = std::ranges::max_element(excess_);
     if (*most <= 0) return {};
     Explanation found{kReasons[static_cast<std::size_t>(most - excess_.begin())]};
     if (found.reason == Reason::kHostGaps)
@@ -120,7 +120,7 @@ void explain_slow_steps(const TracedRun& run, const std::vector<StepWaits>& step
     finder.add(i, index_of_least(stalls.back()), 1);
     finder.add(plain, index_of_least(stalls.back()), -1);
   }
-  slow.kind = static_cast<Slowness>(std::max_element(sums.begin(), sums.end()) - sums.begin());
+  slow.kind = static_cast<Slowness>(std::ranges::max_element(sums) - sums.begin());
   slow.stalling = ranks_that_stall(stalls);
   if (!run.has_all_ranks()) slow.stalling.ranks.clear();
   slow.why = finder.explanation();
@@ -134,7 +134,7 @@ std::vector<std::string> hosts_of_only(const TracedRun& run, const std::vector<s
   for (const std::size_t rank : late) {
     if (--on_time[run.ranks[rank].host] == 0) hosts.push_back(run.ranks[rank].host);
   }
-  std::sort(hosts.begin(), hosts.end());
+  std::ranges::sort(hosts);
   return hosts;
 }
 
@@ -222,7 +222,7 @@ struct LateRankFinder {
       Lateness late = steadily_late_ranks(leads, kMinGain * usual, kMaxChance / tests);
       late.chance *= tests;
       std::size_t peer = 0;
-      while (std::ranges::count(late.ranks, peer) > 0) ++peer;
+      while (std::ranges::contains(late.ranks, peer)) ++peer;
       for (const std::size_t late_rank : late.ranks) {
         if (!is_waited_for(set[late_rank]) ||
             (ordinary.size() < 3 && !is_late_throughout(set[late_rank], set[peer])))
@@ -296,7 +296,7 @@ void find_late_ranks(const TracedRun& run, const std::vector<StepWaits>& steps, 
   verdict.late_ranks = verdict.steady.ranks;
   for (const std::size_t rank : verdict.slow.stalling.ranks) {
     if (verdict.slow.stalling.chance <= kMaxChance &&
-        std::ranges::count(verdict.late_ranks, rank) == 0) {
+        !std::ranges::contains(verdict.late_ranks, rank)) {
       verdict.late_ranks.push_back(rank);
     }
   }

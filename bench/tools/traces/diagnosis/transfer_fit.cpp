@@ -31,7 +31,7 @@ std::vector<TransferPoint> transfer_points(const TracedTransfers& transfers, boo
   for (const auto& [period, times] : durations) {
     points.push_back({static_cast<double>(std::get<1>(period)),
                       static_cast<double>(std::get<2>(period)),
-                      all_ranks ? median(times) : *std::min_element(times.begin(), times.end()),
+                      all_ranks ? median(times) : *std::ranges::min_element(times),
                       static_cast<double>(times.size())});
   }
   return points;

@@ -134,7 +134,7 @@ Profile profile_of_units(const FsdpCalls& calls, const TracedStep& step, const S
 std::optional<MergePlan> traced_plan(const TimeModel& model, const FsdpCalls& calls,
                                      const Sharding& sharding) {
   std::vector<std::size_t> ends(calls.units.size());
-  std::iota(ends.begin(), ends.end(), std::size_t{1});
+  std::ranges::iota(ends, std::size_t{1});
   MergePlan plan = reduce_scatter_all_gather_plan("fsdp", ends, std::vector<Bytes>(ends.size()));
   plan.sharded = true;
   plan.sharding = sharding;

@@ -11,8 +11,8 @@ BusyTime::BusyTime(std::vector<TimeRange> stretches) : stretches_(union_of(std::
 }
 
 std::size_t BusyTime::ended_by(Nanoseconds at) const {
-  const auto later = std::partition_point(stretches_.begin(), stretches_.end(),
-                                          [at](const TimeRange& one) { return one.second <= at; });
+  const auto later = std::ranges::partition_point(
+      stretches_, [at](const TimeRange& one) { return one.second <= at; });
   return static_cast<std::size_t>(later - stretches_.begin());
 }
 

@@ -51,11 +51,11 @@ void TraceCollector::add(const TraceEvent& event) {
 TraceEvents TraceCollector::finish() {
   const auto earlier = [](const auto& a, const auto& b) { return a.start < b.start; };
   for (auto* list : events_.host_lists()) {
-    std::stable_sort(list->begin(), list->end(), earlier);
+    std::ranges::stable_sort(*list, earlier);
   }
-  std::stable_sort(events_.work.begin(), events_.work.end(), earlier);
-  std::stable_sort(events_.launches.begin(), events_.launches.end(),
-                   [](const auto& a, const auto& b) { return a.correlation < b.correlation; });
+  std::ranges::stable_sort(events_.work, earlier);
+  std::ranges::stable_sort(
+      events_.launches, [](const auto& a, const auto& b) { return a.correlation < b.correlation; });
   return std::move(events_);
 }
 
@@ -100,7 +100,7 @@ TraceOp TraceCollector::op_of(const TraceEvent& event, std::string_view name) {
              index_of(event.process),
              static_cast<std::uint32_t>(event.forward_thread)};
   events_.shapes.push_back(event.shape_count);
-  events_.shapes.insert(events_.shapes.end(), event.shapes.begin(), event.shapes.end());
+  events_.shapes.append_range(event.shapes);
   return op;
 }
 

@@ -46,7 +46,7 @@ std::map<std::size_t, std::vector<double>> copies_by_pass(const TraceEvents& eve
 
 void take_sizes_from_copies(TraceEvents& events) {
   const auto has_shape = [&](const TraceOp& op) { return events.shapes[op.inputs] > 0; };
-  if (std::any_of(events.gradients.begin(), events.gradients.end(), has_shape)) return;
+  if (std::ranges::any_of(events.gradients, has_shape)) return;
   if (!reduces_only_fp32(events)) return;
   std::size_t first = 0;
   for (const auto& [end, copies] : copies_by_pass(events)) {

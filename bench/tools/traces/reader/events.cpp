@@ -17,8 +17,8 @@ std::vector<std::vector<std::int64_t>> TraceEvents::inputs_of(const TraceOp& op)
 }
 
 std::size_t begun_by(const std::vector<TraceOp>& spans, Nanoseconds at) {
-  const auto later = std::partition_point(spans.begin(), spans.end(),
-                                          [at](const TraceOp& span) { return span.start <= at; });
+  const auto later =
+      std::ranges::partition_point(spans, [at](const TraceOp& span) { return span.start <= at; });
   return static_cast<std::size_t>(later - spans.begin());
 }
 

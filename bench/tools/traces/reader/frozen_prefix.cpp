@@ -34,7 +34,7 @@ std::vector<Nanoseconds> prefix_limits(const TraceEvents& events,
     if (span.thread == thread) limits.insert(limits.end(), {span.start, span.end});
   }
   for (const TracePass& pass : passes) limits.push_back(pass.forward.back()->end);
-  std::sort(limits.begin(), limits.end());
+  std::ranges::sort(limits);
   return limits;
 }
 
@@ -42,8 +42,8 @@ std::vector<Nanoseconds> prefix_limits(const TraceEvents& events,
 TraceLayers layers_between(const TraceEvents& events, std::int64_t thread, Nanoseconds from,
                            Nanoseconds to) {
   TraceLayers layers;
-  auto op = std::partition_point(events.layers.begin(), events.layers.end(),
-                                 [&](const TraceOp& layer) { return layer.start < from; });
+  auto op = std::ranges::partition_point(events.layers,
+                                         [&](const TraceOp& layer) { return layer.start < from; });
   for (; op != events.layers.end() && op->start < to; ++op) {
     if (op->thread != thread || op->end > to) continue;
     if (!layers.empty() && op->contains(*layers.back())) layers.pop_back();
@@ -83,7 +83,7 @@ TraceLayers::const_iterator after_other_passes(const TraceEvents& events, const 
                                                        layer_arguments(events, *b).weights;
                     });
   if (run == weighted.end()) return before.begin();
-  return std::next(std::find(before.begin(), before.end(), run[std::ssize(trained) - 1]));
+  return std::next(std::ranges::find(before, run[std::ssize(trained) - 1]));
 }
 
 struct PrefixSearch {
@@ -115,14 +115,14 @@ void find_frozen_prefixes(const TraceEvents& events, std::vector<TracePass>& pas
   const std::vector<Nanoseconds> limits = prefix_limits(events, passes);
   std::vector<PrefixSearch> searches;
   for (TracePass& pass : passes) {
-    const auto next = std::upper_bound(limits.begin(), limits.end(), pass.forward.front()->start);
+    const auto next = std::ranges::upper_bound(limits, pass.forward.front()->start);
     const PrefixSearch& search =
         searches.emplace_back(search_prefix(events, pass, *std::prev(next)));
     if (!search.frozen_prefix.empty()) pass.frozen_prefix = search.frozen_prefix.front();
   }
   // The medians hide what fewer than half of the passes have.
   const auto is_usual = [&](const auto& has) {
-    return 2 * std::count_if(searches.begin(), searches.end(), has) >= std::ssize(searches);
+    return 2 * std::ranges::count_if(searches, has) >= std::ssize(searches);
   };
   const auto has_prefix = [](const PrefixSearch& search) { return !search.frozen_prefix.empty(); };
   if (is_usual(has_prefix)) {

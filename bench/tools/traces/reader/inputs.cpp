@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <map>
-#include <numeric>
 #include <set>
 #include <utility>
 
@@ -19,7 +18,7 @@ namespace {
 
 /// The count is a double, since the sizes are not yet checked and could overflow.
 double element_count(const TraceShape& shape) {
-  return std::accumulate(shape.begin(), shape.end(), 1.0, [](double count, std::int64_t size) {
+  return std::ranges::fold_left(shape, 1.0, [](double count, std::int64_t size) {
     return count * static_cast<double>(size);
   });
 }
@@ -28,7 +27,7 @@ std::set<TraceShape> weight_shapes(const TraceEvents& events, const TracePass& p
   std::set<TraceShape> shapes;
   for (const TraceOp* op : pass.forward) {
     const LayerArguments layer = layer_arguments(events, *op);
-    shapes.insert(layer.weights.begin(), layer.weights.end());
+    shapes.insert_range(layer.weights);
   }
   return shapes;
 }
@@ -46,9 +45,8 @@ std::int64_t usual_first_size(const TraceEvents& events, const TracePass& pass) 
       continue;
     ++counts[inputs.front().front()];
   }
-  const auto most =
-      std::max_element(counts.begin(), counts.end(),
-                       [](const auto& a, const auto& b) { return a.second < b.second; });
+  const auto most = std::ranges::max_element(
+      counts, [](const auto& a, const auto& b) { return a.second < b.second; });
   return most == counts.end() ? 0 : most->first;
 }
 
@@ -85,8 +83,7 @@ class InputFinder {
     for (std::size_t i = 0; i < shapes_.size(); ++i)
       by_call_[{origins_[i].call, shapes_[i]}].push_back(i);
     all_others_updated_ =
-        !updated.empty() &&
-        std::all_of(shapes_.begin(), shapes_.end(), [&](const TraceShape& shape) {
+        !updated.empty() && std::ranges::all_of(shapes_, [&](const TraceShape& shape) {
           return shape.empty() || begins_with_batch(shape) || updated.contains(shape);
         });
   }
@@ -134,7 +131,7 @@ class InputFinder {
     // Where data and weight have one shape and both get a gradient, that of the data comes first.
     const auto& alike = by_call_.at({origin.call, shape});
     return gradient == alike.front() &&
-           std::ssize(alike) > std::count(layer.weights.begin(), layer.weights.end(), shape);
+           std::ssize(alike) > std::ranges::count(layer.weights, shape);
   }
 
   /// At batch 1 a learned token or position looks just like a sample, and is kept.
@@ -209,8 +206,7 @@ void leave_out_inputs(const TraceEvents& events, std::vector<TracePass>& passes,
     pass.gradients = std::move(parameters);
   }
   const auto only_inputs = [](const TracePass& pass) { return pass.gradients.empty(); };
-  if (!std::all_of(passes.begin(), passes.end(), only_inputs) &&
-      std::erase_if(passes, only_inputs) > 0) {
+  if (!std::ranges::all_of(passes, only_inputs) && std::erase_if(passes, only_inputs) > 0) {
     notes.emplace_back("backward passes for an input alone do not count as iterations");
   }
   if (!doubtful.empty()) {

@@ -61,7 +61,7 @@ bool shares_forward(const TraceEvents& events, const TracePass& before, const Tr
   for (const TraceOp* node : before.nodes) {
     if (node->forward_thread == thread) ran.insert(node->sequence);
   }
-  return std::any_of(pass.nodes.begin(), pass.nodes.end(), [&](const TraceOp* node) {
+  return std::ranges::any_of(pass.nodes, [&](const TraceOp* node) {
     const bool older = pass.forward.empty() || node->sequence < pass.forward.front()->sequence;
     return older && node->forward_thread == thread && ran.contains(node->sequence) &&
            !only_reshapes(events.name_of(*node));
@@ -76,7 +76,7 @@ void find_forwards(const TraceEvents& events, std::vector<TracePass>& passes) {
     TracePass& pass = passes[i];
     find_forward(events, before.end, pass);
     if (shares_forward(events, before, pass)) {
-      pass.forward.insert(pass.forward.begin(), before.forward.begin(), before.forward.end());
+      pass.forward.insert_range(pass.forward.begin(), before.forward);
       pass.earlier_passes = before.earlier_passes + 1;
       pass.earlier_end = before.end;
     } else if (pass.forward.empty()) {
@@ -94,7 +94,7 @@ void keep_those_in_steps(const TraceEvents& events, std::vector<TracePass>& pass
     const std::size_t begun = begun_by(events.steps, pass.start);
     return begun == 0 || events.steps[begun - 1].end < pass.start;
   };
-  if (std::all_of(passes.begin(), passes.end(), outside)) return;
+  if (std::ranges::all_of(passes, outside)) return;
   if (const auto gone = std::erase_if(passes, outside); gone > 0) {
     notes.push_back(fmt::format("backward passes outside every ProfilerStep are left out: {} of {}",
                                 gone, gone + passes.size()));
@@ -104,12 +104,11 @@ void keep_those_in_steps(const TraceEvents& events, std::vector<TracePass>& pass
 /// How many of its functions are older than the first operation of the trace. Copies of weights
 /// do not count, since autocast may have kept them.
 std::ptrdiff_t made_before_recording(const TraceEvents& events, const TracePass& pass) {
-  const auto first =
-      std::find_if(events.forward.begin(), events.forward.end(), [&](const TraceOp& op) {
-        return pass.forward.empty() || op.thread == pass.forward.front()->thread;
-      });
+  const auto first = std::ranges::find_if(events.forward, [&](const TraceOp& op) {
+    return pass.forward.empty() || op.thread == pass.forward.front()->thread;
+  });
   if (first == events.forward.end()) return std::ssize(pass.nodes);
-  return std::count_if(pass.nodes.begin(), pass.nodes.end(), [&](const TraceOp* node) {
+  return std::ranges::count_if(pass.nodes, [&](const TraceOp* node) {
     return node->forward_thread == pass.nodes.front()->forward_thread &&
            node->sequence < first->sequence && !only_reshapes(events.name_of(*node));
   });
@@ -117,10 +116,10 @@ std::ptrdiff_t made_before_recording(const TraceEvents& events, const TracePass&
 
 /// Returns whether the trace has nothing of the forward pass but the scaling of the loss.
 bool has_only_scalars(const TraceEvents& events, const TracePass& pass) {
-  return std::all_of(pass.forward.begin(), pass.forward.end(), [&](const TraceOp* op) {
+  return std::ranges::all_of(pass.forward, [&](const TraceOp* op) {
     const auto inputs = events.inputs_of(*op);
-    return !inputs.empty() && std::all_of(inputs.begin(), inputs.end(),
-                                          [](const TraceShape& shape) { return shape.empty(); });
+    return !inputs.empty() &&
+           std::ranges::all_of(inputs, [](const TraceShape& shape) { return shape.empty(); });
   });
 }
 
@@ -131,7 +130,7 @@ void keep_whole_passes(const TraceEvents& events, std::vector<TracePass>& passes
   const auto is_cut = [&](const TracePass& pass) {
     return made_before_recording(events, pass) > 0;
   };
-  const auto whole = std::find_if_not(passes.begin(), passes.end(), is_cut);
+  const auto whole = std::ranges::find_if_not(passes, is_cut);
   if (whole == passes.begin()) return;
   if (whole != passes.end()) {
     notes.push_back(fmt::format(
@@ -152,8 +151,8 @@ void note_grad_calls(const std::vector<Nanoseconds>& starts, const std::vector<T
                      std::vector<std::string>& notes) {
   std::size_t inside = 0;
   for (const Nanoseconds start : starts) {
-    const auto next = std::partition_point(
-        passes.begin(), passes.end(), [&](const TracePass& pass) { return pass.start < start; });
+    const auto next = std::ranges::partition_point(
+        passes, [&](const TracePass& pass) { return pass.start < start; });
     if (next != passes.end() && next->forward.front()->start < start) ++inside;
   }
   if (inside > 0) {

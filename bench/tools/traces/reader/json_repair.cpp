@@ -36,7 +36,7 @@ void RepairedTrace::read_bare_value() {
   }
   // An event without its own start or duration is damaged, and would give wrong times.
   const bool of_event = brackets_ == "{[{" || brackets_ == "[{";
-  if (!of_event && std::find(kNoValues.begin(), kNoValues.end(), token_) != kNoValues.end()) {
+  if (!of_event && std::ranges::contains(kNoValues, token_)) {
     token_ = "null";
   }
   token_ += ' ';
@@ -102,11 +102,11 @@ bool RepairedTrace::event_continues(std::size_t at) {
 bool RepairedTrace::is_event_key(std::size_t at) {
   constexpr std::array kKeys{R"("ph":)",  R"("cat":)", R"("pid":)",
                              R"("tid":)", R"("ts":)",  R"("dur":)"};
-  return std::any_of(kKeys.begin(), kKeys.end(), [&](const char* key) { return is_word(at, key); });
+  return std::ranges::any_of(kKeys, [&](const char* key) { return is_word(at, key); });
 }
 
 bool RepairedTrace::is_word(std::size_t at, std::string_view word) {
-  return std::all_of(word.begin(), word.end(), [&](char byte) { return file_.peek(at++) == byte; });
+  return std::ranges::all_of(word, [&](char byte) { return file_.peek(at++) == byte; });
 }
 
 bool RepairedTrace::is_one_of(std::size_t at, std::string_view bytes) {

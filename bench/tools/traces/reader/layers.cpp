@@ -35,8 +35,8 @@ bool is_layer(std::string_view operation) {
                                                       "mkldnn::_linear",
                                                       "mkldnn::_convolution"};
   return data_argument(operation).has_value() ||
-         std::any_of(kPrefixes.begin(), kPrefixes.end(),
-                     [&](std::string_view prefix) { return operation.starts_with(prefix); });
+         std::ranges::any_of(
+             kPrefixes, [&](std::string_view prefix) { return operation.starts_with(prefix); });
 }
 
 bool is_matmul(std::string_view operation) {

@@ -26,13 +26,13 @@ void note_wrappers(const TraceEvents& events, const TracePass& pass,
                    std::vector<std::string>& notes) {
   const auto origins = gradient_origins(events, pass);
   const auto made_by = [&](std::string_view function) {
-    return std::count_if(origins.begin(), origins.end(), [&](const GradientOrigin& origin) {
+    return std::ranges::count_if(origins, [&](const GradientOrigin& origin) {
       return origin.producer != nullptr && events.name_of(*origin.producer).starts_with(function);
     });
   };
   const auto shapes = shapes_of(events, pass);
-  const bool flat = std::all_of(shapes.begin(), shapes.end(),
-                                [](const TraceShape& shape) { return shape.size() == 1; });
+  const bool flat =
+      std::ranges::all_of(shapes, [](const TraceShape& shape) { return shape.size() == 1; });
   if (flat && made_by("Split") > 0) {
     notes.emplace_back(
         "its tensors are flat parameters, in which FSDP has merged the model's own already: record "
@@ -70,12 +70,12 @@ std::array<PassSeries, 2> series_of(const std::vector<PassTimes>& passes) {
 }
 
 std::string range_text(const PassSeries& series) {
-  const auto [least, most] = std::minmax_element(series.times.begin(), series.times.end());
+  const auto [least, most] = std::ranges::minmax_element(series.times);
   return fmt::format("{} {} to {}", series.name, human_time(*least), human_time(*most));
 }
 
 bool is_unsteady(const PassSeries& series) {
-  const auto [least, most] = std::minmax_element(series.times.begin(), series.times.end());
+  const auto [least, most] = std::ranges::minmax_element(series.times);
   return *most - *least > kWidestSpread * median(series.times);
 }
 
@@ -83,9 +83,9 @@ bool is_unsteady(const PassSeries& series) {
 void note_long_event(const TraceEvents& events, const PassSeries& series,
                      std::vector<std::string>& notes) {
   std::vector<std::size_t> order(series.times.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::sort(order.begin(), order.end(),
-            [&](std::size_t a, std::size_t b) { return series.times[a] < series.times[b]; });
+  std::ranges::iota(order, std::size_t{0});
+  std::ranges::sort(
+      order, [&](std::size_t a, std::size_t b) { return series.times[a] < series.times[b]; });
   const std::size_t middle = order[order.size() / 2];
   const PassLoad& load = series.loads[middle];
   const std::string name =

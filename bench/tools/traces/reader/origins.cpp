@@ -68,9 +68,8 @@ std::vector<GradientOrigin> gradient_origins(const TraceEvents& events, const Tr
   std::vector<GradientOrigin> origins;
   for (const TraceOp* gradient : pass.gradients) {
     const auto& all = by_thread[gradient->thread];
-    const auto after = std::partition_point(all.begin(), all.end(), [&](const auto& origin) {
-      return origin.last->start <= gradient->start;
-    });
+    const auto after = std::ranges::partition_point(
+        all, [&](const auto& origin) { return origin.last->start <= gradient->start; });
     origins.push_back(after == all.begin() ? GradientOrigin{} : *std::prev(after));
   }
   return origins;

@@ -33,8 +33,8 @@ void require_gradients(const TraceEvents& events, const std::string& where) {
                             "training loop use torch.autograd.grad()?") +
                      kRecordingHint);
   }
-  const bool shapes = std::any_of(events.gradients.begin(), events.gradients.end(),
-                                  [&](const TraceOp& op) { return events.shapes[op.inputs] > 0; });
+  const bool shapes = std::ranges::any_of(
+      events.gradients, [&](const TraceOp& op) { return events.shapes[op.inputs] > 0; });
   if (!shapes) {
     throw InputError(where +
                      ": has no shapes (\"Input Dims\"): record it with record_shapes=True; a "
@@ -113,8 +113,8 @@ void add_gradients(const TraceEvents& events, std::vector<TracePass>& passes) {
     pass.end = std::max(pass.end, gradient.end);
   }
   for (TracePass& pass : passes) {
-    std::stable_sort(pass.gradients.begin(), pass.gradients.end(),
-                     [](const TraceOp* a, const TraceOp* b) { return a->end < b->end; });
+    std::ranges::stable_sort(pass.gradients,
+                             [](const TraceOp* a, const TraceOp* b) { return a->end < b->end; });
   }
 }
 
@@ -131,8 +131,7 @@ std::vector<TracePass> find_passes(const TraceEvents& events, const std::string&
   reject_reentrant_checkpoints(events, where);
   std::vector<TracePass> passes = split(events);
   add_gradients(events, passes);
-  if (std::all_of(passes.begin(), passes.end(),
-                  [](const TracePass& pass) { return pass.gradients.empty(); })) {
+  if (std::ranges::all_of(passes, [](const TracePass& pass) { return pass.gradients.empty(); })) {
     throw InputError(where + ": no backward pass completes a gradient" + kRecordingHint);
   }
   return passes;
@@ -191,9 +190,8 @@ std::optional<DeviceTimeline> device_timeline(const TraceEvents& events, const s
     }
   }
   if (kernel_time.empty()) return std::nullopt;
-  const auto busiest =
-      std::max_element(kernel_time.begin(), kernel_time.end(),
-                       [](const auto& a, const auto& b) { return a.second < b.second; });
+  const auto busiest = std::ranges::max_element(
+      kernel_time, [](const auto& a, const auto& b) { return a.second < b.second; });
   DeviceTimeline timeline;
   std::tie(timeline.device, timeline.stream) = busiest->first;
   add_work(events, timeline);
@@ -210,8 +208,8 @@ std::optional<DeviceTimeline> device_timeline(const TraceEvents& events, const s
         where, timeline.lost, timeline.lost + timeline.work.size(), 100 * timeline.lost_share,
         100 * kMaxLostShare));
   }
-  std::stable_sort(timeline.work.begin(), timeline.work.end(),
-                   [](const auto& a, const auto& b) { return a.launched < b.launched; });
+  std::ranges::stable_sort(timeline.work,
+                           [](const auto& a, const auto& b) { return a.launched < b.launched; });
   find_missing_kernels(events, timeline);
   return timeline;
 }

@@ -20,10 +20,10 @@ constexpr const char* kOneRank = ", expected one rank: import the file that one 
 std::uint32_t training_process(const TraceEvents& events) {
   std::map<std::uint32_t, std::size_t> counts;
   for (const TraceOp& gradient : events.gradients) ++counts[gradient.process];
-  return std::max_element(events.gradients.begin(), events.gradients.end(),
-                          [&](const TraceOp& a, const TraceOp& b) {
-                            return counts[a.process] < counts[b.process];
-                          })
+  return std::ranges::max_element(events.gradients,
+                                  [&](const TraceOp& a, const TraceOp& b) {
+                                    return counts[a.process] < counts[b.process];
+                                  })
       ->process;
 }
 
@@ -54,8 +54,8 @@ bool keep_own_device(TraceEvents& events, std::uint32_t process) {
       fit.min_delay = std::min(fit.min_delay, work.start - *launched);
     }
   }
-  const auto best = std::max_element(
-      fits.begin(), fits.end(), [](const auto& a, const auto& b) { return a.second < b.second; });
+  const auto best = std::ranges::max_element(
+      fits, [](const auto& a, const auto& b) { return a.second < b.second; });
   std::erase_if(events.work, [&](const TraceWork& work) {
     return std::pair(work.process, work.device) != best->first;
   });

@@ -407,7 +407,7 @@ ElementType element_type(std::string_view name) {
       {"bool", {1, true}}, {"unsigned_char", {1, true}}};
   if (name.starts_with("c10::")) name.remove_prefix(5);
   std::string id = as_id(name);
-  std::replace(id.begin(), id.end(), ' ', '_');
+  std::ranges::replace(id, ' ', '_');
   const auto found = kTypes.find(id);
   return found == kTypes.end() ? ElementType{} : found->second;
 }

@@ -61,9 +61,9 @@ bool mostly_overlap(const std::vector<SameCollective>& pairs, Nanoseconds slack)
     edges.emplace_back(theirs->start - ours->end - slack, 1);
     edges.emplace_back(theirs->end - ours->start + slack, -1);
   }
-  std::sort(edges.begin(), edges.end());
+  std::ranges::sort(edges);
   std::ptrdiff_t overlapping = 0;
-  return std::any_of(edges.begin(), edges.end(), [&](const auto& edge) {
+  return std::ranges::any_of(edges, [&](const auto& edge) {
     overlapping += edge.second;
     return 4 * overlapping >= 3 * std::ssize(pairs);
   });

@@ -113,7 +113,7 @@ struct TraceFiles {
       if (const std::string why = why_not_diagnosable(rank); !why.empty()) {
         throw InputError(rank.file.string() + ": " + why);
       }
-      notes.insert(notes.end(), rank.notes.begin(), rank.notes.end());
+      notes.append_range(rank.notes);
       ranks.push_back(std::move(rank));
     }
     if (!read.empty() && ranks.back().untimed_events > 0) {
@@ -133,7 +133,7 @@ struct TraceFiles {
           fmt::format("{} cannot be listed ({})", directory.string(), failed.message()));
     }
     std::vector<std::filesystem::path> entries(begin(listing), end(listing));
-    std::sort(entries.begin(), entries.end());
+    std::ranges::sort(entries);
     std::vector<std::filesystem::path> below;
     for (const std::filesystem::path& entry : entries) {
       const std::string name = as_id(entry.filename().string());

@@ -58,7 +58,7 @@ StepMatches match_collectives(const TracedRun& run, std::size_t step) {
     const bool lacks_rank = std::get<1>(series).empty()
                                 ? by_rank.size() < run.ranks.size()
                                 : run.has_all_ranks() && std::ssize(by_rank) < size;
-    if (lacks_rank || std::any_of(by_rank.begin(), by_rank.end(), differs)) {
+    if (lacks_rank || std::ranges::any_of(by_rank, differs)) {
       matches.complete = matches.complete && by_rank.begin()->second.front()->unknown_peers;
       continue;
     }
@@ -99,7 +99,7 @@ void find_wire_times(TracedRun& run) {
 /// the stages, and tied embeddings join the first stage, which sends first, with the last.
 std::vector<std::vector<std::size_t>> stages_of(const TracedRun& run) {
   std::vector<std::size_t> parent(run.ranks.size());
-  std::iota(parent.begin(), parent.end(), std::size_t{0});
+  std::ranges::iota(parent, std::size_t{0});
   if (!run.is_pipeline() || run.step_count() == 0) return {parent};
   const auto root_of = [&](std::size_t rank) {
     while (parent[rank] != rank) rank = parent[rank] = parent[parent[rank]];

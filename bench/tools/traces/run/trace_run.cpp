@@ -35,8 +35,8 @@ void require_rank_number(RankTrace& rank) {
 /// A profiler with `repeat` writes a file for each cycle, from the same process and with new step
 /// numbers. Returns the cycles in their order, each sorted by rank.
 std::vector<TracedRun> cycles_of(std::vector<RankTrace> ranks) {
-  if (ranks.size() > 1) std::for_each(ranks.begin(), ranks.end(), require_rank_number);
-  std::stable_sort(ranks.begin(), ranks.end(), [](const RankTrace& a, const RankTrace& b) {
+  if (ranks.size() > 1) std::ranges::for_each(ranks, require_rank_number);
+  std::ranges::stable_sort(ranks, [](const RankTrace& a, const RankTrace& b) {
     return std::pair(a.rank, a.first_mark) < std::pair(b.rank, b.first_mark);
   });
   bool repeats = false;
@@ -85,15 +85,15 @@ void keep_common_steps(TracedRun& run) {
   }
   const bool had_steps = !ranks_with.empty();
   const RankTrace& first = run.ranks.front();
-  const auto other = std::find_if(run.ranks.begin(), run.ranks.end(), [&](const RankTrace& rank) {
+  const auto other = std::ranges::find_if(run.ranks, [&](const RankTrace& rank) {
     return rank.steps.empty() || first.steps.empty() ||
            rank.steps.front().number != first.steps.front().number;
   });
   for (RankTrace& rank : run.ranks) {
     std::erase_if(rank.steps,
                   [&](const auto& step) { return ranks_with[step.number] < run.ranks.size(); });
-    std::sort(rank.steps.begin(), rank.steps.end(),
-              [](const TracedStep& a, const TracedStep& b) { return a.number < b.number; });
+    std::ranges::sort(rank.steps,
+                      [](const TracedStep& a, const TracedStep& b) { return a.number < b.number; });
   }
   if (!had_steps || run.step_count() > 0) return;
   const bool is_known = other != run.ranks.begin() && other != run.ranks.end();
@@ -250,7 +250,7 @@ TracedRun joined_cycles(std::vector<TracedRun> cycles) {
 }  // namespace
 
 std::string numbers_text(std::vector<std::int64_t> numbers) {
-  std::sort(numbers.begin(), numbers.end());
+  std::ranges::sort(numbers);
   std::vector<std::string> parts;
   for (std::size_t first = 0; first < numbers.size();) {
     std::size_t last = first;
@@ -274,7 +274,7 @@ TracedRun read_traced_run(const std::vector<std::filesystem::path>& paths) {
   TracedRun run = joined_cycles(std::move(cycles));
   note_left_out(run);
   run.stages = stages_of(run);
-  run.notes.insert(run.notes.begin(), notes.begin(), notes.end());
+  run.notes.insert_range(run.notes.begin(), notes);
   run.files = std::move(files);
   return run;
 }

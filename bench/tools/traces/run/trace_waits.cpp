@@ -108,7 +108,7 @@ void discount_late_starts(const TracedRun& run, std::size_t index, StepWaits& st
     const TracedStep& traced = run.ranks[rank].steps[index];
     starts.push_back(traced.start - run.offsets[rank]);
   }
-  const Nanoseconds latest = *std::max_element(starts.begin(), starts.end());
+  const Nanoseconds latest = *std::ranges::max_element(starts);
   Nanoseconds all = 0;
   Nanoseconds counted = 0;
   for (std::size_t rank = 0; rank < run.ranks.size(); ++rank) {

@@ -128,7 +128,7 @@ class ActivityCollector final : public TraceSink {
 /// start, and must not nest.
 template <typename Span>
 [[nodiscard]] const Span* span_around(const std::vector<Span>& spans, const Launch& launch) {
-  const auto later = std::partition_point(spans.begin(), spans.end(), [&](const Span& span) {
+  const auto later = std::ranges::partition_point(spans, [&](const Span& span) {
     return std::pair(span.thread, span.start) <= std::pair(launch.thread, launch.at);
   });
   if (later == spans.begin()) return nullptr;
@@ -140,8 +140,8 @@ template <typename Span>
 template <typename Element, typename TimeOf>
 [[nodiscard]] std::span<const Element> between(const std::vector<Element>& list, Nanoseconds begin,
                                                Nanoseconds end, TimeOf time_of) {
-  const auto first = std::partition_point(list.begin(), list.end(),
-                                          [&](const Element& one) { return time_of(one) < begin; });
+  const auto first =
+      std::ranges::partition_point(list, [&](const Element& one) { return time_of(one) < begin; });
   return {first, std::partition_point(first, list.end(),
                                       [&](const Element& one) { return time_of(one) < end; })};
 }

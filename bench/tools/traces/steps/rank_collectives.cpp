@@ -11,21 +11,19 @@ namespace {
 
 template <typename Span>
 void sort_by_start(std::vector<Span>& spans) {
-  std::stable_sort(spans.begin(), spans.end(),
-                   [](const Span& a, const Span& b) { return a.start < b.start; });
+  std::ranges::stable_sort(spans, [](const Span& a, const Span& b) { return a.start < b.start; });
 }
 
 template <typename Span>
 void sort_by_thread(std::vector<Span>& spans) {
-  std::sort(spans.begin(), spans.end(), [](const Span& a, const Span& b) {
+  std::ranges::sort(spans, [](const Span& a, const Span& b) {
     return std::pair(a.thread, a.start) < std::pair(b.thread, b.start);
   });
 }
 
 std::optional<Launch> launch_with(const RankActivity& activity, std::int64_t correlation) {
-  const auto found =
-      std::partition_point(activity.launches.begin(), activity.launches.end(),
-                           [&](const auto& launch) { return launch.first < correlation; });
+  const auto found = std::ranges::partition_point(
+      activity.launches, [&](const auto& launch) { return launch.first < correlation; });
   if (found == activity.launches.end() || found->first != correlation) return std::nullopt;
   return found->second;
 }
@@ -221,11 +219,11 @@ void link_launches(RankActivity& activity) {
   sort_by_thread(activity.nodes);
   sort_by_thread(activity.unpacks);
   sort_by_thread(activity.nccl_calls);
-  std::sort(activity.forwards.begin(), activity.forwards.end());
+  std::ranges::sort(activity.forwards);
   sort_by_start(activity.functions);
   std::ranges::sort(activity.kernel_launches);
-  std::stable_sort(activity.launches.begin(), activity.launches.end(),
-                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  std::ranges::stable_sort(activity.launches,
+                           [](const auto& a, const auto& b) { return a.first < b.first; });
   for (DeviceWork& work : activity.work) work.launch = launch_with(activity, work.correlation);
   const Nanoseconds shift = device_clock_shift(activity);
   for (DeviceWork& work : activity.work) {

@@ -17,8 +17,8 @@ std::vector<TimeRange> sync_ranges(const RankActivity& activity) {
 /// Returns the end of the last busy stretch that began before `at`, or `otherwise`.
 Nanoseconds busy_until(const BusyTime& busy, Nanoseconds at, Nanoseconds otherwise) {
   const std::vector<TimeRange>& all = busy.stretches();
-  const auto later = std::partition_point(all.begin(), all.end(),
-                                          [&](const TimeRange& one) { return one.first < at; });
+  const auto later =
+      std::ranges::partition_point(all, [&](const TimeRange& one) { return one.first < at; });
   return later == all.begin() ? otherwise : std::max(otherwise, std::prev(later)->second);
 }
 
@@ -29,8 +29,8 @@ StallFinder::StallFinder(const RankActivity& activity, const RankTimeline& timel
   for (const DeviceWork* work : timeline.main) {
     if (work->kind != WorkKind::kCollective) work_.push_back(work);
   }
-  std::stable_sort(work_.begin(), work_.end(),
-                   [](const DeviceWork* a, const DeviceWork* b) { return a->start < b->start; });
+  std::ranges::stable_sort(
+      work_, [](const DeviceWork* a, const DeviceWork* b) { return a->start < b->start; });
 }
 
 /// Gloo's thread runs a hook's callback before it notes the end, and may note it only after the
@@ -57,9 +57,8 @@ TimeRange StallFinder::stall_of(const RankCollective& collective,
   constexpr Nanoseconds kUsualStart = 2e4;
   if (work_.empty()) return stall_on_host(traced);
   const Nanoseconds end = traced.end;
-  const auto next = std::partition_point(work_.begin(), work_.end(), [&](const DeviceWork* work) {
-    return work->start < end - kTraceRounding;
-  });
+  const auto next = std::ranges::partition_point(
+      work_, [&](const DeviceWork* work) { return work->start < end - kTraceRounding; });
   const Nanoseconds begin =
       next == work_.begin() ? traced.ready : std::max(traced.ready, (*std::prev(next))->end);
   if (begin >= end) return {};

@@ -38,7 +38,7 @@ std::vector<HostStep> marks_of(const RankActivity& activity, const RankTimeline&
   Nanoseconds begin = activity.forwards.empty() ? 0 : activity.forwards.front();
   for (const Nanoseconds forward : activity.forwards) {
     const auto sent = between(timeline.collectives, begin, forward, kLaunchTime);
-    if (std::none_of(sent.begin(), sent.end(), [](const auto* one) { return one->bucket; })) {
+    if (std::ranges::none_of(sent, [](const auto* one) { return one->bucket; })) {
       continue;
     }
     marks.push_back({{0, begin, forward}, std::ssize(marks)});
@@ -72,8 +72,8 @@ std::vector<JoinedMarks> joined_marks(const std::vector<HostStep>& marks,
   for (std::size_t i = 0; i < marks.size(); ++i) {
     const Nanoseconds next = i + 1 < marks.size() ? marks[i + 1].start : marks[i].end;
     const auto launched = between(timeline.collectives, marks[i].start, next, kLaunchTime);
-    sent = sent || std::any_of(launched.begin(), launched.end(),
-                               [&](const auto* one) { return one->bucket || !ddp; });
+    sent =
+        sent || std::ranges::any_of(launched, [&](const auto* one) { return one->bucket || !ddp; });
     const bool updated =
         !between(activity.updates, marks[i].start, next, std::mem_fn(&HostSpan::start)).empty();
     if (!sent || (by_updates && !updated)) continue;
@@ -142,8 +142,8 @@ StepCutter::StepCutter(const RankActivity& activity, const RankTimeline& timelin
       gradients_.push_back({gradient.bytes, node->end});
     }
   }
-  std::stable_sort(gradients_.begin(), gradients_.end(),
-                   [](const auto& a, const auto& b) { return a.ready < b.ready; });
+  std::ranges::stable_sort(gradients_,
+                           [](const auto& a, const auto& b) { return a.ready < b.ready; });
   for (const HostSpan& sync : activity.syncs) {
     if ((!activity.steps.empty() && sync.thread == activity.steps.front().thread) ||
         (!timeline.main.empty() && sync.thread == timeline.main.front()->launch->thread)) {
@@ -162,7 +162,7 @@ std::optional<CutStep> StepCutter::cut(const HostStep& mark, Nanoseconds next,
   if (!timeline_.main_ends.empty()) {
     if (cut.work.empty()) return std::nullopt;
     const auto& ends = timeline_.main_ends;
-    const auto later = std::upper_bound(ends.begin(), ends.end(), cut.work.front()->start + 1e3);
+    const auto later = std::ranges::upper_bound(ends, cut.work.front()->start + 1e3);
     if (later != ends.begin()) step.start = *std::prev(later);
     step.start = std::max(step.start, std::min(after, cut.work.front()->start));
     step.end = cut.work.back()->end;
@@ -265,7 +265,7 @@ std::vector<TracedTensor> StepCutter::gradients_from(Nanoseconds begin, const Cu
     }
   }
   const auto has_no_size = [](const TracedTensor& tensor) { return tensor.bytes == 0; };
-  if (copies.size() == tensors.size() && std::all_of(tensors.begin(), tensors.end(), has_no_size)) {
+  if (copies.size() == tensors.size() && std::ranges::all_of(tensors, has_no_size)) {
     for (std::size_t i = 0; i < copies.size(); ++i) tensors[i].bytes = copies[i];
   }
   std::erase_if(tensors, has_no_size);
@@ -332,7 +332,7 @@ Nanoseconds StepCutter::cost_of_tail(const CutStep& cut) const {
   for (const TracedCollective& bucket : cut.step.buckets) sent = std::max(sent, bucket.end);
   const auto syncs = between(syncs_, launch, cut.next, std::mem_fn(&HostSpan::start));
   const auto sync =
-      std::find_if(syncs.begin(), syncs.end(), [&](const HostSpan& one) { return one.end > sent; });
+      std::ranges::find_if(syncs, [&](const HostSpan& one) { return one.end > sent; });
   Nanoseconds replayed = ready;
   Nanoseconds traced = ready;
   const Nanoseconds stop = sync == syncs.end() ? cut.next : sync->start;

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
-#include <numeric>
 
 namespace mergewise::detail {
 namespace {
@@ -39,7 +38,7 @@ std::vector<TimeRange> compute_of(const RankActivity& activity, const BusyTime& 
   const auto calls_no_collective = [&](const HostSpan& operation) {
     const auto calls =
         between(activity.c10d_calls, operation.start, operation.end, std::mem_fn(&HostSpan::start));
-    return std::none_of(calls.begin(), calls.end(), [&](const HostCollective& call) {
+    return std::ranges::none_of(calls, [&](const HostCollective& call) {
       return call.thread == operation.thread && operation.start < call.start;
     });
   };
@@ -54,8 +53,8 @@ std::vector<const DeviceWork*> main_stream_of(const RankActivity& activity) {
   for (const DeviceWork& work : activity.work) {
     if (is_compute_kernel(work)) ++kernels[work.stream];
   }
-  const auto most = std::max_element(kernels.begin(), kernels.end(),
-                                     [](auto& a, auto& b) { return a.second < b.second; });
+  const auto most =
+      std::ranges::max_element(kernels, [](auto& a, auto& b) { return a.second < b.second; });
   std::vector<const DeviceWork*> stream;
   for (const DeviceWork& work : activity.work) {
     if (most != kernels.end() && work.stream == most->first) stream.push_back(&work);
@@ -66,9 +65,8 @@ std::vector<const DeviceWork*> main_stream_of(const RankActivity& activity) {
 template <typename Launched>
 void keep_launched_in_order(std::vector<const Launched*>& list) {
   std::erase_if(list, [](const Launched* one) { return !one->launch; });
-  std::stable_sort(list.begin(), list.end(), [](const Launched* a, const Launched* b) {
-    return a->launch->at < b->launch->at;
-  });
+  std::ranges::stable_sort(
+      list, [](const Launched* a, const Launched* b) { return a->launch->at < b->launch->at; });
 }
 
 std::optional<double> overlap_by_hta_rules(const RankActivity& activity) {
@@ -99,12 +97,12 @@ struct KernelTimes {
   /// stable.
   std::optional<Nanoseconds> extra() {
     if (alone.size() < 3) return std::nullopt;
-    std::sort(alone.begin(), alone.end());
+    std::ranges::sort(alone);
     const std::size_t tenth = alone.size() / 10;
     if (alone[alone.size() - 1 - tenth] - alone[tenth] > median(alone) / 4 + 2e3) {
       return std::nullopt;
     }
-    return overlapped - overlapped_count * std::accumulate(alone.begin(), alone.end(), 0.0) /
+    return overlapped - overlapped_count * std::ranges::fold_left(alone, 0.0, std::plus()) /
                             static_cast<double>(alone.size());
   }
 };
@@ -121,21 +119,21 @@ RankTimeline::RankTimeline(const RankActivity& activity)
       occupied({}),
       device(stretches_of(activity.work, kAny)) {
   std::vector<TimeRange> all = compute.stretches();
-  all.insert(all.end(), communication.stretches().begin(), communication.stretches().end());
+  all.append_range(communication.stretches());
   for (const DeviceWork* work : main) {
     all.emplace_back(work->start, work->end);
     main_ends.push_back(work->end);
   }
   occupied = BusyTime(std::move(all));
-  std::sort(main_ends.begin(), main_ends.end());
+  std::ranges::sort(main_ends);
   for (const RankCollective& collective : activity.collectives) collectives.push_back(&collective);
   keep_launched_in_order(main);
   keep_launched_in_order(collectives);
 }
 
 Nanoseconds RankTimeline::ready(Nanoseconds host) const {
-  const auto later = std::partition_point(
-      main.begin(), main.end(), [&](const DeviceWork* work) { return work->launch->at <= host; });
+  const auto later = std::ranges::partition_point(
+      main, [&](const DeviceWork* work) { return work->launch->at <= host; });
   return later == main.begin() ? host : std::max(host, (*std::prev(later))->end);
 }
 

@@ -17,8 +17,7 @@ bool has_several_processes(const detail::RankActivity& activity) {
     return a.number == b.number && b.start < a.end;
   };
   return activity.processes.size() > 1 ||
-         std::adjacent_find(activity.steps.begin(), activity.steps.end(), are_twins) !=
-             activity.steps.end();
+         std::ranges::adjacent_find(activity.steps, are_twins) != activity.steps.end();
 }
 
 RankTrace rank_trace_of(detail::RankActivity activity, const detail::TraceHeader& header) {
