@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Results of a real H200 are judged by what they measured, although the build that made them was kinder."""
 
+import json
 import lzma
 from pathlib import Path
 from typing import Any
@@ -42,3 +43,16 @@ def test_jobs_name_their_batches_where_these_differ(program: Any, tmp_path: Path
 def test_an_efficiency_says_what_it_divides(program: Any, tmp_path: Path) -> None:
     screen, _ = outputs_of(program, "scaling", tmp_path)
     assert "the uncompressed step without communication, divided by this step" in screen
+
+
+def test_simulate_predicts_most_eager_steps_within_a_fifth(program: Any, tmp_path: Path) -> None:
+    errors = []
+    for job in json.loads((ROOT / "docs/measurements/h200/pytorch_steps.json").read_text()):
+        if job["model"] == "resnet50" and not job["channels_last"]:
+            continue  # Only that layout is modeled.
+        length = ("--sequence-length", job["sequence"]) if job["sequence"] else ()
+        model = ("--model", job["model"], "--batch", job["batch"], *length, "--arithmetic", "bf16")
+        alone = ("--gpu", "h200", "--ranks", 1, "--strategy", "ddp", "--compressor", "none")
+        (case,) = program.json("simulate", *model, *alone, "--json", "-o", tmp_path)["cases"]
+        errors.append(case["predicted_ns"] / 1e6 / job["step_ms"] - 1)
+    assert len(errors) == 14 and sum(abs(error) <= 0.2 for error in errors) >= 12

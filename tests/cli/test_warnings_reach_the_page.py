@@ -99,6 +99,12 @@ KINDS = {
     "kOversubscribed": Kind(flag("oversubscribed"), "more threads than", "More threads than"),
     "kSendingIsCompute": Kind(flag("sending_is_compute"), "sending is mostly work", "Sending is mostly compute"),
     "kHostBound": Kind(flag("host_bound"), "waited for its host", "waited for its host"),
+    "kMispredicted": Kind(
+        setting(compute=GPU_COMPUTE, predicted_ns=5e6),
+        "prediction that chose the buckets",
+        "follows a wrong prediction",
+        "rank",
+    ),
     "kSlowerCompute": Kind(setting(tax_ns=5e6), "longer than alone, so it hides more", r"\(compute \+"),
     "kLoweredClocks": Kind(
         flag(

@@ -24,9 +24,10 @@ void add_report_option(CLI::App& command, bool& wanted) {
 }
 
 void add_baseline_option(CLI::App& command, std::string& baseline) {
-  command.add_option("--baseline", baseline,
-                     "Also give each change against this strategy, with the same compressor or "
-                     "else uncompressed; the verdict stays against DDP's default");
+  command.add_option(
+      "--baseline", baseline,
+      "Also give each change against this strategy, with the same compressor or "
+      "else uncompressed, and its gain on each rival; the verdict stays against DDP's default");
 }
 
 void write_report_page(const std::filesystem::path& result, const std::string& format,

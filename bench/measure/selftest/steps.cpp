@@ -7,6 +7,7 @@
 #include "bench/loaders/data_directory.hpp"
 #include "bench/measure/selftest/in_child.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_directory.hpp"
 #include "bench/runtime/backend/gpu_variables.hpp"
 #include "bench/runtime/collective/nccl_conf.hpp"
 
@@ -284,7 +285,9 @@ Outcome Steps::run_config(json config, bool overlap) const {
       start({{program_file(), "run", file, "--out", directory, "--no-report"}, own_variables_});
   const json result = json::parse(std::ifstream(directory / "result.json"), nullptr, false);
   if (result.is_discarded()) return with_cause_of_hang(failure(ending), ending);
-  write_file(out_ / (name_ + ".json"), result.dump());
+  const std::filesystem::path copy = out_ / (name_ + ".json");
+  keep_foreign_file(copy);
+  write_file(copy, result.dump());
   Outcome outcome = judge_result(without_refused_cases(result), overlap);
   if (ending.kind == ChildResult::Kind::kExited &&
       (ending.code == 0 || (result.at("complete") == true && outcome.verdict == Verdict::kFailed)))

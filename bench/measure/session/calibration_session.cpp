@@ -378,6 +378,7 @@ void CalibrationSession::write(bool complete) {
     write_file(request_.out, to_json(profile).dump(2) + "\n");
     record_.profile = request_.out.string();
   }
+  keep_foreign_file(record_file(request_.out));
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
   progress_.erase_line();
 }

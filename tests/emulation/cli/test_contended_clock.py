@@ -104,6 +104,15 @@ def test_compute_that_nccl_slows_down_stands_beside_the_hidden_share(run, machin
     assert "In ddp, the compute took up to " in output
 
 
+def test_eight_held_sms_slow_the_layers_as_on_an_h200(run, machine):
+    config = {"name": "held", "workloads": [{"model": "bert_base", "batch": 128}], "strategies": ["ddp"]}
+    config |= {"link": {"a_us": 100, "gbps": 400, "ranks": 8}, "iterations": {"block": 1, "max": 2}}
+    (machine.directory / "held.yaml").write_text(json.dumps(config))
+    output, result = run(1, "h200", "held.yaml")
+    assert "A collective holds 8 SMs" in " ".join(output.split())
+    assert 0.15 <= result["profiles"][result["cases"][0]["profile"]]["slowdown"] <= 0.3
+
+
 def test_calibrate_saves_how_long_collectives_queue_behind_layers(version, machine):
     variables = clock_variables(BUILD, machine.directory, 2, "t4") | OTHER_NCCL
     job = ("--device", "cuda", "--ranks", 2, "--model", "resnet50", "--batch", 64, "--collectives", "all_reduce")
@@ -226,6 +235,8 @@ def test_every_job_of_papers_real_reaches_its_ratio(run, gpus, model):
     assert {len(row) for row in batches} == {4}
     assert {int(batch) for row in batches for batch in row} == {case["workload"]["batch"] for case in result["cases"]}
     assert len(result["cases"]) == 4 * 13
+    if model == "h100":
+        assert batches[0] == ["256", "256", "512", "128"]
     assert all(case["workload"]["comm_ratio"] == pytest.approx(1, abs=0.1) for case in result["cases"])
 
 

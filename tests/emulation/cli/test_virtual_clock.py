@@ -12,7 +12,7 @@ from processes import ROOT
 LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
 SMALL = {
     "workloads": [{"model": "resnet18", "batch": 64}],
-    "compute": {"mode": "gemm", "precision": "mixed"},
+    "compute": {"mode": "gemm", "precision": "mixed", "host": "none"},
     "link": LINK,
     "iterations": {"block": 5, "max": 10},
 }
@@ -228,11 +228,11 @@ def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_
     assert ("host_bound" in case["flags"]) == is_due
 
 
-@pytest.mark.parametrize(("compressor", "advises_graphs"), [("none", True), ("dgc", False)])
-def test_a_gpu_that_waits_is_advised_graphs_only_where_they_work(machine, compressor, advises_graphs):
+def test_a_gpu_that_waits_is_distrusted_and_gets_no_advice_that_rests_on_its_host(machine):
     keys = {"workloads": [{"model": "resnet18", "batch": 1}], "link": LINK | {"a_us": 5, "gbps": 3200}}
-    output = " ".join(machine.run(**SMALL | keys, compressors=[compressor], PTX_CLOCK="h100").split())
-    assert "waited for its host" in output and ("`graphs: true`" in output) == advises_graphs
+    output = " ".join(machine.run(**SMALL | keys | {"strategies": ["ddp", "wfbp"]}, PTX_CLOCK="h100").split())
+    assert "waited for its host" in output and machine.result()["trust"]["causes"] == ["host_bound"]
+    assert "graphs: true" not in output and "too fast for merging" not in output
 
 
 @pytest.mark.parametrize(

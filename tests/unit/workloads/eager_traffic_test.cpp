@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "workloads/eager_traffic.hpp"
 
+#include "tests/support/paths.hpp"
 #include "workloads/models/builder.hpp"
+#include "workloads/workload.hpp"
 
 #include <gmock/gmock.h>
 
@@ -27,11 +29,12 @@ constexpr MeasuredJob kLargeJobs[]{
 
 TEST(EagerTraffic, BringsTheReplayOfAnH200NearPyTorch) {
   constexpr double kBytesPerMs = 4e9;  // the rate of that GPU's sweeps
+  const Accelerator gpu = load_accelerator("h200", test::source_path("configs/accelerators"));
   int within_a_tenth = 0;
   for (const MeasuredJob& job : kLargeJobs) {
     double replay_ms = job.ideal_ms;
     const Model model = build_model(job.model, {.sequence_length = job.length});
-    for (const LayerWork& work : layer_work(model, job.batch)) {
+    for (const LayerWork& work : make_workload(model, job.batch, gpu).layers) {
       const PassTraffic& added = work.added_in_16_bits;
       replay_ms += static_cast<double>(added.forward + added.backward) / kBytesPerMs;
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs convolutions on the mock cuDNN, which rejects wrong buffers, workspaces and streams.
 #include "bench/core/error.hpp"
+#include "kernels/compute/convolution_plan.hpp"
 #include "kernels/compute/cuda/convolution_check.hpp"
 #include "kernels/compute/cuda/cuda_compute.hpp"
 #include "tests/emulation/mocks/cuda/fake_gpus.hpp"
@@ -64,6 +65,18 @@ TEST_F(CudnnCompute, AnIterationOnlyEnqueuesAndTheInputGetsNoGradient) {
     }
     EXPECT_EQ(calls_of(*make(precision)), expected);
   }
+}
+
+// With less room, cuDNN took 3.7 s for ResNet-50's first layer at this batch on an H200.
+TEST(ConvolutionWorkspace, HoldsAnImageWhoseChannelsArePaddedToEight) {
+  const Convolution first{.batch = 2048,
+                          .in_channels = 3,
+                          .out_channels = 64,
+                          .image = {224, 224},
+                          .kernel = {7, 7},
+                          .stride = {2, 2},
+                          .padding = {3, 3}};
+  EXPECT_GE(convolution_workspace(first), Bytes{2} * 2048 * 224 * 224 * 8);
 }
 
 TEST_F(CudnnCompute, LaterCasesKeepTheAlgorithms) {

@@ -136,7 +136,7 @@ std::vector<CaseRecord> calibrated_at(double latency_ms, double spread_ms,
   config.link = link;
   OneSet set(config, {workload, {cost, {}, {}}});
   set.planned.costs.calibrations = {calibration};
-  find_other_plans(set.planned, link);
+  find_other_plans(set.planned);
   BenchmarkResult benchmark;
   benchmark.cases.resize(2);
   for (BenchmarkCaseResult& outcome : benchmark.cases) outcome.samples_ns.assign(10, 50e6);
