@@ -63,6 +63,14 @@ void find_lost_values(const json& stored, const json& again, const std::string& 
   }
 }
 
+// It follows from a case's stored times, and older builds were kinder.
+void drop_judgement_of_host(json& result) {
+  for (json& record : result.at("cases")) {
+    std::erase(record.at("flags").get_ref<json::array_t&>(), json("host_bound"));
+    record.erase("trust");
+  }
+}
+
 TEST(ReadResult, ReturnsEveryValueOfEveryStoredResult) {
   std::size_t cases = 0;
   for (json& stored : results_of_the_repository()) {
@@ -71,8 +79,13 @@ TEST(ReadResult, ReturnsEveryValueOfEveryStoredResult) {
     // These judge the cases, so each build derives them by its own rules.
     for (const char* key : {"verdict", "conclusion", "comparisons", "low_power", "trust", "facts"})
       stored.erase(key);
+    json again = to_json(result);
+    if (result.method < 15 && result.config->value("device", "") == "cuda") {
+      drop_judgement_of_host(stored);
+      drop_judgement_of_host(again);
+    }
     std::set<std::string> lost;
-    find_lost_values(stored, to_json(result), "", lost);
+    find_lost_values(stored, again, "", lost);
     if (result.method == 1) {
       lost.erase("/cases/breakdown/exposed_ns");
       lost.erase("/cases/breakdown/hidden_ns");

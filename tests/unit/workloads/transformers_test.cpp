@@ -87,16 +87,22 @@ TEST(Bf16, IsLlamasDefaultWhereTheGpuHasIt) {
               testing::ThrowsMessage<InputError>(HasSubstr("expected fp32 or fp16")));
 }
 
-TEST(Bf16, HalvesTheMemoryTrafficAndKeepsTheGradients) {
+TEST(Bf16, HalvesTheIdealTrafficAddsPyTorchsAndKeepsTheGradients) {
   Accelerator device = shipped_gpu("a100");
   device.layer_overhead_ns = 0;
   device.host_per_tensor_ns = 0;
   device.peak_flops = 1e30;
+  device.achieved.clear();
   const Model model = build_model("gpt2");
   const Workload wide = make_workload(model, 1, device);
   device.arithmetic = "bf16";
   const Workload narrow = make_workload(model, 1, device);
-  EXPECT_DOUBLE_EQ(2 * narrow.backward_ns(), wide.backward_ns());
+  double bytes = 0;
+  for (std::size_t i = 0; i < model.layers.size(); ++i) {
+    const LayerWork& work = narrow.layers[i];
+    bytes += static_cast<double>(work.backward_bytes / 2 + work.added_in_16_bits.backward);
+  }
+  EXPECT_NEAR(narrow.backward_ns(), 1e9 * bytes / (device.memory_bytes_per_s * device.bandwidth_fraction), 1);
   EXPECT_EQ(narrow.tensors.back().bytes, wide.tensors.back().bytes);
 }
 
