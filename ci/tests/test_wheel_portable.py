@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The portable wheel. ci/wheel.sh itself fails unless auditwheel and twine accept it."""
 
+import json
 import os
 import re
 import shutil
@@ -104,6 +105,25 @@ def test_the_gpu_module_loads_with_condas_nccl_and_cublas(package: Path) -> None
     """Without a GPU the module throws and the program catches, which needs one C++ runtime for both."""
     said = devices_of(package, CONDA_CUDA / "lib")
     assert re.search("driver|NVIDIA", said) and "cannot be loaded" not in said and ".so" not in said, said
+
+
+@pytest.mark.usefixtures("environment")
+def test_the_quick_build_of_pip_install_loads_those_libraries_too(tmp_path: Path) -> None:
+    """It merges the binary's libraries, and its GPU module is not linked to NVIDIA's either."""
+    options = ("SKBUILD=2", "MERGEWISE_QUICK_BUILD=ON", "MERGEWISE_TESTS=OFF", "MERGEWISE_BENCHMARKS=OFF")
+    gloo = f"-DFETCHCONTENT_SOURCE_DIR_GLOO={gloo_source()}"
+    cmake = ("cmake", "-GNinja", "-S", SOURCE, "-B", tmp_path, "-DCMAKE_CXX_COMPILER=g++", gloo)
+    output_of(SOURCE / "ci/conda.sh", CONDA, "--", *cmake, *(f"-D{option}" for option in options))
+    units = json.loads((tmp_path / "compile_commands.json").read_text())
+    (loader,) = (
+        unit for unit in units if "/Unity/" in unit["file"] and "/gpu_module.cpp" in Path(unit["file"]).read_text()
+    )
+    assert "-DMERGEWISE_UNLINKED_CUDA" in loader["command"]
+
+
+def gloo_source() -> str:
+    cache = (SOURCE / "build/portable/CMakeCache.txt").read_text()
+    return re.findall(r"(?m)^gloo_SOURCE_DIR:STATIC=(.*)", cache)[0]
 
 
 def compile_library(file: Path, source: str, *options: str) -> None:

@@ -8,6 +8,10 @@ mergewise_library(backend
 # The reason may quote a compiler, so it loses the characters that a command line or a string literal would misread.
 string(REGEX REPLACE "[^-A-Za-z0-9 _.,:/+()']" "" reason "${mergewise_no_gpu_reason}")
 target_compile_definitions(mergewise_backend PRIVATE MERGEWISE_NO_GPU_REASON="${reason}")
+# This must precede a quick build's merging of the libraries, which copies their definitions.
+if(mergewise_portable)
+  target_compile_definitions(mergewise_backend PRIVATE MERGEWISE_UNLINKED_CUDA)
+endif()
 
 # Only one small source depends on the CUDA toolkit and the targets. They get the names that nvcc and cuobjdump use.
 set(cuda_version "")
