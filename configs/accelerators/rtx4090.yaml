@@ -27,7 +27,8 @@ achieved:
 bf16:
   peak_flops: 165.2e12
   flops_fraction: 0.85
-  achieved: {attention: {flops: 0.5}, norm: {bandwidth: 0.85}}
+  # The large L2 cache keeps much of what casts and norms move.
+  achieved: {attention: {flops: 0.5}, norm: {bandwidth: 1}, linear: {bandwidth: 1}}
 
 fp32:                            # without tensor cores, at assumed fractions
   peak_flops: 82.6e12

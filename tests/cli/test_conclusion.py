@@ -143,7 +143,7 @@ def test_a_small_budget_finishes_the_first_models_and_each_resume_more(
     dry = program.json("run", config, "--dry-run", "--format", "json", "--budget", "4s")
     assert (dry["fitting_cases"], dry["cases"]) == (6, 30)
     starved = program.run("run", config, "--out", tmp_path, "--budget", "150ms")
-    assert starved.returncode == 3 and "before 30 of 30 cases" in starved.stderr
+    assert starved.returncode == 3 and "30 of 30 cases remain" in starved.stderr
     (budget,) = re.findall(r"at least --budget (\w+)", starved.stderr)
     finished = 0
     for _ in range(2):
@@ -151,7 +151,7 @@ def test_a_small_budget_finishes_the_first_models_and_each_resume_more(
         result = result_of(tmp_path)
         before, finished = finished, sum(case["status"] == "ok" for case in result["cases"])
         assert before < finished and done.returncode == 3 and not result["complete"]
-        assert f"before {30 - finished} of 30 cases" in done.stderr
+        assert f"{30 - finished} of 30 cases remain" in done.stderr
 
 
 def test_a_compressor_that_the_budget_leaves_out_keeps_the_advice_open(

@@ -96,7 +96,7 @@ KEYS = [
     ({"output": "res"}, "--out"),
     ({"compressor": "topk"}, "'compressors'"),
     ({"density": 0.01}, "{topk: {density: 0.01}}"),
-    ({"bucket_cap_mb": [1, 25]}, "{ddp: {cap_bytes: [1MiB, 25MiB]}}"),
+    ({"bucket_cap_mb": [1, 25]}, "{ddp: {bucket_cap_mb: [1, 25]}}"),
     ({"gpu": "v100"}, "{accelerator: v100}"),
     ({"link": 10}, "{a_us: 50, gbps: 10}"),
     ({"batch_size": 32}, "each workload its `batch`"),

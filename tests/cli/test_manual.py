@@ -151,6 +151,7 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
         "search": "`replay`",
         "compute.convolutions": "`cudnn`",
         "compute.compressors": "`real`",
+        "compute.host": "`eager`",
         "link.only_on_one_host": "`false`",
         "link.only_on_one_gpu": "`false`",
         "link.follows_batch": "`false`",

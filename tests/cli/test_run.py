@@ -326,7 +326,7 @@ def test_a_budget_that_cuts_a_case_says_so(program, make_config, tmp_path):
     (told,) = [line for line in done.stderr.splitlines() if line.startswith("mergewise:")]
     lacking = [case["strategy"] for case in result_of(tmp_path)["cases"] if not case["samples_ns"]]
     assert len(set(lacking) - {"ddp"}) == 4
-    assert done.returncode == 3 and f"budget of 1.0 s ran out before {len(lacking)} of 5 cases" in told
+    assert done.returncode == 3 and f"budget of 1.0 s ran out, and {len(lacking)} of 5 cases remain" in told
     assert result_of(tmp_path)["complete"] is False
 
 

@@ -92,14 +92,14 @@ def test_what_the_file_cannot_follow_is_refused(program, changes, flags, words):
 
 
 @pytest.mark.parametrize(
-    ("source", "warns"),
+    ("source", "is_from_cpu"),
     [
         ("mergewise_export 0.1.0, torch 2.1, cpu (Xeon), 1 thread", True),
         ("PyTorch profiler trace t.json, CPU, median of 3", True),
         ("mergewise_export 0.1.0, torch 2.1, cuda (H100)", False),
     ],
 )
-def test_times_from_a_cpu_get_a_warning(program, source, warns):
+def test_times_from_a_cpu_are_refused_for_a_gpu_unless_they_are_scaled(program, source, is_from_cpu):
     Path("timed.yaml").write_text(
         json.dumps(
             {
@@ -113,7 +113,8 @@ def test_times_from_a_cpu_get_a_warning(program, source, warns):
     )
     for command in ("simulate", "--no-report"), ("plan",), ("simulate", "--no-report", "--ranks", 4):
         done = program.run(*command, "--model", "timed.yaml", *HARDWARE)
-        assert done.returncode == 0 and ("on a CPU" in " ".join((done.stdout + done.stderr).split())) == warns
+        assert (done.returncode, "on a CPU" in " ".join(done.stderr.split())) == (2 * is_from_cpu, is_from_cpu)
+        assert program.run(*command, "--model", "timed.yaml", *HARDWARE, "--compute-ms", 50).returncode == 0
 
 
 def test_gpus_do_not_replay_times_from_a_cpu_unless_a_ratio_scales_them(program):

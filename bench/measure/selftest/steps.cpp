@@ -142,10 +142,8 @@ Outcome judge_result(const json& result, bool overlap) {
       fmt::format("an iteration takes {}, and {:.0f} % of its communication is hidden",
                   human_time(first.at("summary").at("median_ns")),
                   100 * hidden / breakdown.at("busy_ns").get<double>());
-  if (const json reasons = first.value("/clocks/throttled_by"_json_pointer, json());
-      !reasons.empty()) {
-    text += ", throttled by " + join(reasons.get<std::vector<std::string>>());
-  }
+  const GpuClocks clocks = first.value("clocks", GpuClocks());
+  if (!clocks.slowed_by().empty()) text += ", throttled by " + join(clocks.slowed_by());
   if (first.contains("compute")) text += ". " + compute_text(first["compute"].get<GpuCompute>());
   return {Verdict::kPassed, text};
 }

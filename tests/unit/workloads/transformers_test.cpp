@@ -102,7 +102,8 @@ TEST(Bf16, HalvesTheIdealTrafficAddsPyTorchsAndKeepsTheGradients) {
     const LayerWork& work = narrow.layers[i];
     bytes += static_cast<double>(work.backward_bytes / 2 + work.added_in_16_bits.backward);
   }
-  EXPECT_NEAR(narrow.backward_ns(), 1e9 * bytes / (device.memory_bytes_per_s * device.bandwidth_fraction), 1);
+  EXPECT_NEAR(narrow.backward_ns(),
+              1e9 * bytes / (device.memory_bytes_per_s * device.bandwidth_fraction), 1);
   EXPECT_EQ(narrow.tensors.back().bytes, wide.tensors.back().bytes);
 }
 

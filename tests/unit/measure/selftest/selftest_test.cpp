@@ -121,7 +121,7 @@ TEST(Selftest, KernelsThatAreRightOnlyOnIntegersOrInCleanMemoryFail) {
 TEST(Selftest, AReplayMustHideSomething) {
   auto result = nlohmann::json::parse(R"({"cases": [{"status": "ok", "verified": true,
       "summary": {"median_ns": 2e7}, "breakdown": {"busy_ns": 4e6, "hidden_ns": 3e6},
-      "clocks": {"throttled_by": ["sw_power_cap"]}}]})");
+      "clocks": {"throttled_by": ["sw_power_cap"], "readings": 1}}]})");
   EXPECT_THAT(
       judge_result(result, true),
       testing::FieldsAre(
