@@ -15,11 +15,14 @@ import subprocess
 import time
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import torch
 import torch.distributed as dist
 from mergewise_torch import find_buckets, tune
+from mergewise_torch.buckets import find
 from mergewise_torch.internals import built_buckets
+from mergewise_torch.search.candidate import Buckets
 from mergewise_torch.search.planner import find_binary
 from mergewise_torch.search.speedup import paired_speedup
 from mergewise_torch.tuning.search import Search
@@ -139,18 +142,23 @@ def replay(directory: Path, launch: int) -> list[dict[str, Any]]:
     return json.loads((out / "result.json").read_text())["cases"] if dist.get_rank() == 0 else []
 
 
-def row_of(real: list[list[float]], replayed: list[list[dict[str, Any]]], directory: Path) -> dict[str, Any]:
+def found_and_planned(model: torch.nn.Module, budget: float) -> tuple[dict[str, Any], list[Buckets]]:
+    """Returns the arguments that find_buckets() chose, and the plans that it tried, beginning with the default."""
+    with mock.patch.object(find, "trial", wraps=find.trial) as trial:  # type: ignore[attr-defined]
+        return find_buckets(model, step, budget), trial.call_args.args[2]
+
+
+def row_of(
+    real: list[list[float]], replayed: list[list[dict[str, Any]]], found: dict[str, Any], planned: list[Buckets]
+) -> dict[str, Any]:
     gain = paired_speedup(real[0], real[1])
-    cached = next(file for file in directory.glob("buckets-*.json") if not file.name.endswith(".profile.json"))
-    result = json.loads(cached.read_text())["answer"]
-    planned = [candidate["buckets"] for candidate in result["contenders"]]
-    chosen = next(buckets for buckets in planned if buckets["caps"] == result["caps"])
-    row: dict[str, Any] = {"ratio": [1 - gain.fraction, 1 - gain.high, 1 - gain.low], "buckets": len(chosen["sizes"])}
+    chosen = next((buckets for buckets in planned if buckets.caps == found), planned[0])
+    row: dict[str, Any] = {"ratio": [1 - gain.fraction, 1 - gain.high, 1 - gain.low], "buckets": len(chosen.sizes)}
     for side, index, real_ns, buckets in (("default", 0, gain.before, planned[0]), ("found", -1, gain.after, chosen)):
         cases = [launch[index] for launch in replayed]
         row[side] = {
             "real_ns": real_ns,
-            "predicted_ns": buckets["predicted_ns"],
+            "predicted_ns": buckets.predicted_ns,
             "replayed_ns": statistics.median(time for case in cases for time in case["samples_ns"]),
         }
     return row
@@ -199,7 +207,6 @@ def main() -> None:
     parser.add_argument("--tune", action="store_true", help="compare only the default and tune()")
     parser.add_argument("--search-steps", type=int, default=100, help="steps for tune()")
     options = parser.parse_args()
-    os.environ["MERGEWISE_CACHE"] = str(options.directory)
     torch.set_num_threads(1)
     dist.init_process_group("gloo")
     trace = json.loads(options.trace.read_text())
@@ -211,10 +218,8 @@ def main() -> None:
         dist.barrier()
         dist.destroy_process_group()
         return
-    ddps = [
-        DistributedDataParallel(models[0]),
-        DistributedDataParallel(models[1], **find_buckets(models[1], step, options.budget)),
-    ]
+    found, planned = found_and_planned(models[1], options.budget)
+    ddps = [DistributedDataParallel(models[0]), DistributedDataParallel(models[1], **found)]
     for ddp in 3 * ddps:
         timed_step(ddp)
     if dist.get_rank() == 0:
@@ -227,7 +232,7 @@ def main() -> None:
                 real[side].append(timed_step(ddps[side]))
         replayed.append(replay(options.directory, turn))
     if dist.get_rank() == 0:
-        row = table_row(row_of(real, replayed, options.directory), options.slowdown)
+        row = table_row(row_of(real, replayed, found, planned), options.slowdown)
         (options.directory / "row.md").write_text(row + "\n")
     dist.barrier()
     dist.destroy_process_group()
