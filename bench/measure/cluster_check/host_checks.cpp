@@ -3,6 +3,7 @@
 
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
+#include "bench/distributed/control/rank.hpp"
 #include "bench/measure/cluster_check/cpu_need.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/result/cpu_info.hpp"
@@ -317,7 +318,7 @@ std::vector<Finding> shared_gpus(const std::vector<json>& ranks, const HostList&
         {"shared_gpu", true, names,
          fmt::format("{} on {} use the same GPU {}, so nothing was sent", format_ranks(sharing),
                      join_names(names), excerpt(uuid.get<std::string>())),
-         "start no more ranks on a host than it has GPUs"});
+         "start no more ranks on a host than it has GPUs" + slurm_binding_advice()});
   }
   return findings;
 }
