@@ -138,10 +138,9 @@ void choose_ranks_on_link(const RunRequest& request, const MachineFacts& machine
     config.link.reset();
   } else if (request.ranks_of_one_gpu > 0 && !is_flag) {
     throw InputError(fmt::format(
-        "{}: in 'link', 'ranks' is for a single GPU that stands for several: give it with 'device: "
-        "cuda' and 'ranks: [1]', and otherwise write how many ranks to run as 'ranks' of the "
-        "config "
-        "itself",
+        "{}: in 'link', 'ranks' is for a single GPU that stands for several: give it with "
+        "'ranks: [1]', and with 'device: cpu' or on several GPUs write how many ranks to run as "
+        "'ranks' of the config itself",
         request.source.string()));
   }
 }

@@ -26,7 +26,12 @@ bf16:
   peak_flops: 121e12
   flops_fraction: 0.65
   # The large L2 cache keeps much of what casts and norms move.
-  achieved: {conv: {flops: 0.44}, conv_square: {flops: 0.7}, attention: {flops: 0.5}, norm: {bandwidth: 1}, linear: {bandwidth: 1}}
+  achieved:
+    conv: {flops: 0.44}
+    conv_square: {flops: 0.7}
+    attention: {flops: 0.5}
+    norm: {bandwidth: 1}
+    linear: {bandwidth: 1}
 
 fp32:                            # without tensor cores, at the same fractions as TF32
   peak_flops: 30.3e12

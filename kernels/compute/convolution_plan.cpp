@@ -39,7 +39,9 @@ MemorySweep in_vectors(const MemorySweep& sweep) {
 // A sweep wraps around, so a longer one needs no more memory. That of a GEMM passes over its
 // output.
 MemorySweep lengthened(MemorySweep sweep, std::int64_t moved_elements, const LayerWork& work) {
-  if (sweep.floats == 0) sweep.read_period = sweep.written_period = work.output_elements;
+  constexpr std::int64_t kBeyondAnyCache = std::int64_t{1} << 27;
+  if (sweep.floats == 0)
+    sweep.read_period = sweep.written_period = std::min(work.output_elements, kBeyondAnyCache);
   sweep.floats += moved_elements / 2;
   return sweep;
 }

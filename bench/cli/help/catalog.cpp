@@ -41,7 +41,8 @@ constexpr OptionGroup kGroupsOfRun[] = {
     {"How long", "--samples --budget --launches --resume --dry-run"},
     {"Output", "--out --format --json --verbose --no-report --nvtx --framework"},
     {"Details of the model",
-     "--file --sequence-length --image-size --lora --arithmetic --grad-dtype --accumulation"},
+     "--file --sequence-length --image-size --lora --arithmetic --host --grad-dtype "
+     "--accumulation"},
     {"Your own strategy", "--strategy-command --strategy-timeout"},
     {"With one process per rank, started by a launcher or by hand",
      "--rank --world-size --local-rank --rendezvous --interface --address"}};

@@ -187,7 +187,7 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* l
                                                       {"none", HostMode::kNone}};
   add_named_option(command, "--host", arguments.host, kHosts,
                    "What launches real layers on a GPU: eager (default) holds them to the pace of "
-                   "eager PyTorch, and none suits CUDA graphs and torch.compile");
+                   "eager PyTorch, and none suits a training with CUDA graphs");
   file->excludes("--model")->excludes("--batch")->excludes("--gpu");
 }
 
