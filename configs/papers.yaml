@@ -42,7 +42,7 @@ compute:
     dgc:
       compress: {model: linear, a_ns: 667000, b_ns_per_byte: 0.038889}
       decompress: {model: linear, a_ns: 230000, b_ns_per_byte: 0.016667}
-compute_on_gpus: {mode: gemm, precision: mixed, priority: own, accelerator: h100}
+compute_on_gpus: {mode: gemm, precision: mixed, priority: own, host: none, accelerator: h100}
 
 # This is the link of mg_wfbp.yaml: an all-reduce takes what MG-WFBP's published throughputs imply for 8 nodes on 10 GbE.
 # Two ranks gather fewer sparse messages than 8 nodes would, so the compressed steps are shorter than on such a cluster.

@@ -99,10 +99,10 @@ double ContendedClock::speed(const Stream& stream) const {
   }
   // A GEMM's last wave of tiles no longer fits. On an H200, 2, 8 and 16 of 132 SMs cost GEMMs about
   // 5, 25 and 55 %.
-  constexpr double kCostOfShare = 4.1;
+  constexpr double kCostOfAnSm = 0.031;
   constexpr double kMostCost = 0.6;
-  const double share = held / sms_;
-  return std::clamp(1 - share, kLowestSpeed, 1 / (1 + std::min(kCostOfShare * share, kMostCost)));
+  const double beside_held = 1 / (1 + std::min(kCostOfAnSm * held, kMostCost));
+  return std::clamp(1 - held / sms_, kLowestSpeed, beside_held);
 }
 
 // A collective needs whole SMs, which a GEMM frees only when it ends, whatever the priorities are.
