@@ -236,7 +236,7 @@ def test_a_whisker_is_whole_or_has_an_arrowhead(quantity):
     ax = sweep_panels.draw(panel, canvas.HALF).axes[0]
     (whisker,) = [line.get_ydata() for line in ax.lines if list(line.get_xdata()) == [2, 2]]
     low, high = (end - (quantity is Quantity.CHANGE) for end in whisker)
-    is_cut = quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP)
+    is_cut = quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP, Quantity.HIDDEN)
     assert low == pytest.approx(0.2) and (high < 30) == is_cut
     assert ax.get_ylim()[0] <= whisker[0] and whisker[1] <= ax.get_ylim()[1]
     assert any(line.get_marker() == CARETUP for line in ax.lines) == is_cut

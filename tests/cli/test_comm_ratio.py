@@ -68,7 +68,9 @@ def test_later_launches_and_a_repetition_keep_the_scaled_times(program, with_rat
     assert first["comparisons"] == []
     assert [job["backward_ns"] for job in workloads(second)] == [job["backward_ns"] for job in workloads(first)]
     again = program.json("run", "out/small/launch-1", "--json")
-    assert (workloads(again), again["config"]) == (workloads(first), first["config"])
+    # A repetition states the ratio that it times, which differs if the first calibration was disturbed.
+    kept, fitted = ([job | {"comm_ratio": None} for job in workloads(result)] for result in (again, first))
+    assert (kept, again["config"]) == (fitted, first["config"])
 
 
 def test_a_resumed_job_keeps_its_times_for_the_other_compressors(program, with_ratio):

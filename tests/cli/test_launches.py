@@ -47,7 +47,9 @@ def test_the_intervals_of_three_launches_are_those_between_them(program: Any, ma
 
 def test_a_stopped_second_run_leaves_the_finished_one(program: Any, make_config: Any, tmp_path: Path) -> None:
     out = tmp_path / "out"
-    command = ("run", make_config(strategies=["single", "ddp"]), "--launches", 3, "--out", out)
+    # A launch must last long enough for the signal to arrive within the run, also on a busy machine.
+    config = make_config(tensors=[(4000, 20.0), (400, 20.0)], strategies=["single", "ddp"])
+    command = ("run", config, "--launches", 3, "--out", out)
     assert program.run(*command).returncode == 0
     finished = program.run("report", out, "--format", "csv").stdout
     second = program.start(*command)

@@ -75,11 +75,12 @@ def signs(panel: Panel) -> list[str]:
     points = [point for curve in shown(panel) for point in curve.points]
     processes = [str(count) for count in sorted({point.stand_ins for point in points if point.stand_ins})]
     is_share = panel.quantity in (Quantity.EFFICIENCY, Quantity.SPEEDUP)
+    has_end = is_share or panel.quantity is Quantity.HIDDEN
     left_out = len(panel.curves) - len(shown(panel))
     said = {
         f"Half filled: {join_words(processes)} process{'es' * (processes != ['1'])} stood for the ranks.": processes,
         f"Hollow: machine-bound{', so a lower bound' * is_share}.": any(point.is_machine_bound for point in points),
-        "An arrowhead continues beyond the axis.": is_share
+        "An arrowhead continues beyond the axis.": has_end
         and any(point.interval and point.interval[1] > _share_end(panel) for point in points),
         f"The {left_out} slowest strategies are not drawn.": left_out,
     }

@@ -33,7 +33,7 @@ TEST(CudaCompressors, SayThatThereIsNoDevice) {
   const BucketLayout bucket(0, {8});
   Floats memory = no_memory(*compressor, bucket);
   EXPECT_THAT([&] { (void)message_of(*compressor, bucket, {0, 0, 1}, Floats(8), memory); },
-              testing::ThrowsMessage<BackendError>(testing::HasSubstr("kernel top_k_of_block")));
+              testing::ThrowsMessage<BackendError>(testing::HasSubstr("check the device")));
 }
 
 }  // namespace

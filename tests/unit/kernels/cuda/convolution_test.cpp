@@ -18,10 +18,11 @@ namespace {
 class CudnnCompute : public testing::Test {
  protected:
   // As a GEMM, the last layer stores only a ninth of its input.
-  [[nodiscard]] std::unique_ptr<Compute> make(GemmPrecision precision) {
+  [[nodiscard]] std::unique_ptr<Compute> make(GemmPrecision precision,
+                                              const ConvOptions& options = {.bias = false}) {
     Builder net("net", {1, 6, 6});
-    static_cast<void>(
-        net.conv2d("last", net.conv2d("first", net.input(), 8, square(1)), 2, square(1, 3)));
+    const Value first = net.conv2d("first", net.input(), 8, square(1), options);
+    static_cast<void>(net.conv2d("last", first, 2, square(1, 3), options));
     return make_cuda_gemm_compute(*device_, layer_work(net.build(), 2), {{1, 0}}, precision,
                                   cudnn_.get());
   }
@@ -65,6 +66,11 @@ TEST_F(CudnnCompute, AnIterationOnlyEnqueuesAndTheInputGetsNoGradient) {
     }
     EXPECT_EQ(calls_of(*make(precision)), expected);
   }
+}
+
+TEST_F(CudnnCompute, ABiasTakesAKernelOfItsOwnInEachPass) {
+  const auto calls = calls_of(*make(GemmPrecision::kBf16, {.bias = true}));
+  EXPECT_EQ(std::ranges::count(calls, "kernel sweep_tiles"), 4);
 }
 
 // With less room, cuDNN took 3.7 s for ResNet-50's first layer at this batch on an H200.
