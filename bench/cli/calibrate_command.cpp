@@ -173,7 +173,7 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   }
   note_unused_gpus(device, identity);
   const RunConfig config = config_of_calibration(arguments, request, identity);
-  const int ranks = config.ranks.front();
+  const int ranks = config.most_running_ranks();
   request.compute = config.compute;
   if (is_alone(identity) && ranks > 1) return launch_local_ranks(ranks);
   const bool local = become_rank();

@@ -98,7 +98,7 @@ RunSettings recommend_settings(const RunRequest& request, const RankIdentity& id
       .grad_dtype = dtype,
       .compressors = compressors_for(dtype, request.compressors, false, "--compressor")};
   const RunConfig config = resolve_config(request, machine_facts(request, identity), facts).config;
-  if (config.ranks.front() < 2) {
+  if (config.most_running_ranks() < 2) {
     throw InputError("a single rank sends nothing, so there is nothing to bucket: start 2 or more");
   }
   check_workload(config, loaded);
@@ -205,7 +205,7 @@ ExitCode recommend_here(const RecommendArguments& arguments) {
   note_unused_gpus(config.device, identity);
   if (is_alone(identity)) {
     prepare_output_directory(arguments.out);
-    return launch_local_ranks(config.ranks.front());
+    return launch_local_ranks(config.most_running_ranks());
   }
   SessionOptions options;
   options.out = arguments.out;

@@ -240,7 +240,7 @@ std::string unsupported_topology(const RunSettings& settings, ControlPlane& cont
   if (!any_in_two_rounds(config.compressors) || config.networks) return "";
   PlacedRanks placed(control, settings.config.placement);
   for (const int ranks : config.ranks) {
-    placed.choose(ranks);
+    placed.choose(config.running_ranks(ranks));
     std::vector<std::string> places = placed.chosen_places();
     if (config.link) std::ranges::fill(places, "");
     std::string why = unsupported_topology(config.compressors, places);

@@ -82,3 +82,10 @@ def test_so_do_calibrate_and_recommend(machine):
 def test_an_emulated_link_is_not_called_nccl(machine):
     said = machine.run(link={"a_us": 1, "gbps": 100, "ranks": 4})
     assert said.splitlines()[0].endswith("collective library: none, a kernel emulates NCCL")
+
+
+def test_a_link_on_one_gpu_starts_no_second_rank(machine):
+    on_link = ("--device", "cuda", "--link", "20,100")
+    assert "a single rank sends nothing" in machine.call(machine.program, *RECOMMEND, *on_link, status=2, PTX_GPUS="1")
+    little = ("--largest", 4, "--collectives", "all_reduce", "--variants", "isolated")
+    assert "2 ranks" not in machine.call(machine.program, "calibrate", *little, *on_link, PTX_GPUS="1")

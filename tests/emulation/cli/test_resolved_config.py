@@ -64,7 +64,7 @@ def test_flags_files_dry_runs_repetitions_and_steps_have_one_config(
         "accelerator": "v100",
         "precision": precision,
         "priority": priority,
-    }
+    } | ({"host": "eager"} if gpus else {})
 
     if not (BUILD / "bin/mergewise_steps").exists():
         pytest.skip("mergewise_steps was not built")
@@ -96,11 +96,12 @@ def test_a_result_with_earlier_defaults_is_repeated_with_them(
     assert run("out/result.json", "-o", "again", "--resume")["config"] == config
 
 
-def test_a_result_without_precision_and_priority_is_repeated_as_it_ran(call: Call, machine: Any) -> None:
-    compute = {"mode": "gemm", "precision": "fp32", "priority": "normal"}
+def test_a_result_without_precision_priority_and_host_is_repeated_as_it_ran(call: Call, machine: Any) -> None:
+    compute = {"mode": "gemm", "precision": "fp32", "priority": "normal", "host": "none"}
     job = write_job(machine, "job.yaml", device="cuda", compute=compute)
     result, _ = call(2, "mergewise", "run", job, *LIMITS, "--json")
-    del result["config"]["compute"]["precision"], result["config"]["compute"]["priority"]
-    (machine.directory / "older.json").write_text(json.dumps(result))
+    for key in ("precision", "priority", "host"):
+        del result["config"]["compute"][key]
+    (machine.directory / "older.json").write_text(json.dumps(result | {"method": 14}))
     again, _ = call(2, "mergewise", "run", "older.json", "--dry-run", "--json")
     assert again["config"]["compute"] == compute | {"accelerator": "v100"}

@@ -174,7 +174,8 @@ def test_device_cuda_computes_built_in_models_unless_the_config_says_how(machine
             "compute"
         ]
 
-    assert compute_of({}) == {"mode": "gemm", "accelerator": "v100", "precision": "bf16", "priority": "own"}
+    as_in_training = {"precision": "bf16", "priority": "own", "host": "eager"}
+    assert compute_of({}) == {"mode": "gemm", "accelerator": "v100"} | as_in_training
     assert compute_of({"accelerator": "a100"})["mode"] == "timed"
 
 

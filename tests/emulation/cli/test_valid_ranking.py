@@ -190,6 +190,8 @@ def test_a_result_is_repeated_with_real_gemms_and_a_sweep(machine: Any) -> None:
     machine.call(machine.program, "run", "first.json", "-o", ".")
     again = machine.result()
     assert again["calibrations"] == [] and [case["verified"] for case in again["cases"]] == [True] * 4
+    for case in first["cases"] + again["cases"]:
+        assert case["compute"].pop("unpaced_ns") > 0  # Each run measures it.
     for key in ("strategy", "sweep", "plan", "compute"):
         assert [case[key] for case in again["cases"]] == [case[key] for case in first["cases"]]
 

@@ -160,7 +160,7 @@ def test_a_link_that_follows_the_batch_is_sped_up_and_repeated_so(machine):
     assert "no time to send" in repeat(2)
 
 
-@pytest.mark.parametrize(("gbps", "fits"), [(4, False), (40, True)])
+@pytest.mark.parametrize(("gbps", "fits"), [(2, False), (40, True)])
 def test_a_batch_that_fits_no_training_gets_no_code(machine, gbps, fits):
     keys = {"min_backward": "1ms", "strategies": ["ddp", "robust"]}
     output = machine.run("-v", **one_job(1, "inception_v3", gbps=gbps) | keys)
@@ -188,7 +188,7 @@ def test_a_batch_that_fits_no_training_gets_no_code(machine, gbps, fits):
 
 
 def test_a_job_that_the_memory_keeps_from_its_ratio_is_shown_with_its_own(machine):
-    keys = one_job(1)
+    keys = one_job(1, gbps=2.5)
     keys["workloads"] += [{"model": model, "comm_ratio": 1} for model in ("resnet18", "resnet34")]
     output = machine.run(**keys)
     result = machine.result()
@@ -218,7 +218,7 @@ def test_each_model_is_searched_in_its_turn_and_not_again_after_a_resume(machine
 
 @pytest.mark.parametrize(
     ("gpu", "batch", "host_factor", "is_due"),
-    [("h100", 1, 1, True), ("h100", 512, 1, False), ("t4", 64, 1, False), ("t4", 64, 50, True)],
+    [("h100", 1, 1, True), ("h100", 512, 1, False), ("t4", 64, 1, False), ("t4", 64, 200, True)],
 )
 def test_host_bound_appears_when_it_is_due(machine, gpu, batch, host_factor, is_due):
     # On a slower link, the smallest batch would wait for its collectives instead of its host.

@@ -97,11 +97,11 @@ double ContendedClock::speed(const Stream& stream) const {
   for (const Stream* const other : busy_) {
     if (const Kernel* const kernel = running(*other)) held += kernel->sms;
   }
-  // A GEMM's last wave of tiles no longer fits. On an H200, 2, 8 and 16 of 132 SMs cost GEMMs about
-  // 5, 25 and 55 %.
-  constexpr double kCostOfAnSm = 0.031;
-  constexpr double kMostCost = 0.6;
-  const double beside_held = 1 / (1 + std::min(kCostOfAnSm * held, kMostCost));
+  // A GEMM's last wave of tiles no longer fits. On an H200, two SMs cost ResNet-50 5 % of its
+  // speed, and eight cost it 20 % and BERT 25 %, including their passes over memory.
+  constexpr double kCostOfAnSm = 0.0375;
+  constexpr double kMostCost = 0.4;
+  const double beside_held = 1 - std::min(kCostOfAnSm * held, kMostCost);
   return std::clamp(1 - held / sms_, kLowestSpeed, beside_held);
 }
 
