@@ -161,7 +161,9 @@ void choose_ranks_and_network(const RunRequest& request, const MachineFacts& mac
   // The waits of a slowed link would make it another network.
   if (is_real) config.ratio_rule = {.of_compressed = config.ratio_rule.of_compressed};
   // The smaller jobs of a scaling curve lie where a training of their size would.
-  const bool is_real_curve = config.ranks.size() > 1 && !config.holds_collectives();
+  const bool is_about_scaling = request.networks || std::ranges::contains(config.ranks, 1);
+  const bool is_real_curve =
+      is_about_scaling && config.ranks.size() > 1 && !config.holds_collectives();
   if (is_real_curve && !request.names_placement) config.placement = Placement::kPacked;
 }
 

@@ -101,8 +101,9 @@ TEST(ResolveConfig, OnlyRealLayersOnGpusHaveAHost) {
 }
 
 TEST(ResolveConfig, APointOfARealCurveFillsAHostFirst) {
-  EXPECT_EQ(resolved("ranks: [2, 4]\n").placement, Placement::kPacked);
-  EXPECT_EQ(resolved("ranks: [2, 4]\nplacement: spread\n").placement, Placement::kSpread);
+  EXPECT_EQ(resolved("ranks: [1, 2, 4]\n").placement, Placement::kPacked);
+  EXPECT_EQ(resolved("ranks: [2, 4]\n").placement, Placement::kSpread) << "it has no efficiency";
+  EXPECT_EQ(resolved("ranks: [1, 2, 4]\nplacement: spread\n").placement, Placement::kSpread);
 }
 
 TEST(ResolveConfig, AMoveToGpusKeepsAListOfRanksThatFits) {
