@@ -75,7 +75,7 @@ def test_a_small_saving_precedes_only_a_lossy_advice(program: Any, tmp_path: Pat
 
 def test_a_run_sends_them_and_names_the_saving(program: Any, tmp_path: Path) -> None:
     model = timed_file(tmp_path, [unused(8), *USED[-2:]])
-    flags = ("--ranks", 2, "--bucket-cap-mb", 1, "--budget", "5s", "--no-report", "-o", tmp_path / "out", "--json")
+    flags = ("--ranks", 2, "--bucket-cap-mb", 1, "--samples", 10, "--no-report", "-o", tmp_path / "out", "--json")
     result = program.json("run", "--model", model, *flags)
     validator("result").validate(result)
     for profile in result["profiles"].values():

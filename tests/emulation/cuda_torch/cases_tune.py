@@ -96,10 +96,7 @@ def holds_at_most_one_more_copy_of_the_gradients(rank):
         gc.collect()
         torch.cuda.reset_peak_memory_stats(rank.gpu)
         model = Chain(seconds=0).to(rank.gpu)
-        with (
-            mock.patch.object(search, "candidates", lambda *_: [Buckets({}, [], 2.0), *others]),
-            mock.patch.object(search, "load_result", lambda *_: None),
-        ):
+        with mock.patch.object(search, "candidates", lambda *_: [Buckets({}, [], 2.0), *others]):
             tuning = tune(model, steps=64) if tunes else None
             _train(rank, model, 66, **arguments)
         assert tuning is None or "The search took" in tuning.text, tuning

@@ -66,7 +66,7 @@ class Rank:
 def main(case, index, size, directory):
     faulthandler.enable()
     faulthandler.dump_traceback_later(SECONDS, exit=True)
-    os.environ["MERGEWISE_CACHE"] = os.environ["MOCK_CUDA_DIRECTORY"] = directory
+    os.environ["MOCK_CUDA_DIRECTORY"] = directory
     module, _, name = case.partition(".")
     status = 0
     try:

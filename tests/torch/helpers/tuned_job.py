@@ -171,9 +171,7 @@ def dictated():
     """Without a strategy, a candidate's steps take twice as long, so that a compressor is tried and given up."""
     dense = [Buckets({}, [DENSE_BYTES], 2.0), Buckets(EACH_ALONE, [], 2.0)]
     with (
-        mock.patch.multiple(
-            search, candidates=lambda *_: dense, find_binary=str, load_result=lambda *_: None, save_result=lambda *_: ""
-        ),
+        mock.patch.multiple(search, candidates=lambda *_: dense, find_binary=str),
         mock.patch.multiple(
             compressed,
             candidates=lambda *_: dense,
