@@ -54,7 +54,7 @@ def test_a_stopped_second_run_leaves_the_finished_one(program: Any, make_config:
     finished = program.run("report", out, "--format", "csv").stdout
     second = program.start(*command)
     assert any(line.startswith("launch 2 of") for line in second.stderr)
-    second.send_signal(signal.SIGINT)
+    second.send_signal(signal.SIGTERM)  # A shell's background job ignores SIGINT.
     second.communicate(timeout=120)
     shown = program.run("report", out, "--format", "csv")
     assert shown.stdout == finished and "a later run there is not among them" in shown.stderr

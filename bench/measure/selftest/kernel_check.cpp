@@ -77,7 +77,7 @@ class CompressingRank {
   CompressingRank(Backend& backend, const CompressorSpec& spec, const Compression& compression,
                   std::int64_t elements)
       : device_(backend.device()),
-        bytes_{4, 4 * 129, 0, 4 * elements, 4 * 31},
+        bytes_{4, Bytes{4} * 129, 0, 4 * elements, Bytes{4} * 31},
         communicator_(device_),
         compute_(backend.make_simulated_compute(std::vector<Nanoseconds>(bytes_.size()),
                                                 std::vector<Nanoseconds>(bytes_.size()))),

@@ -100,7 +100,7 @@ TEST(Bf16, HalvesTheIdealTrafficAddsPyTorchsAndKeepsTheGradients) {
   double bytes = 0;
   for (std::size_t i = 0; i < model.layers.size(); ++i) {
     const LayerWork& work = narrow.layers[i];
-    bytes += static_cast<double>(work.backward_bytes / 2 + work.added_in_16_bits.backward);
+    bytes += static_cast<double>(work.backward_bytes + 2 * work.added_in_16_bits.backward) / 2;
   }
   EXPECT_NEAR(narrow.backward_ns(),
               1e9 * bytes / (device.memory_bytes_per_s * device.bandwidth_fraction), 1);
