@@ -19,7 +19,8 @@ NETS = {
     "in another order": {"called": [3, 0, 5, 1], "frozen": [], "spare": [0]},
 }
 KINDS = {"shapes": ["--shapes"], "times": ["--batch", "2", "--device", "cpu", "--passes", "3"]}
-JOB = ("--gpu", "v100", "--cluster", "ethernet_10g", "--ranks", 2)
+# The exported times are a CPU's, which stand for a GPU only if they are scaled.
+JOB = ("--gpu", "v100", "--cluster", "ethernet_10g", "--ranks", 2, "--compute-ms", 10)
 
 
 def ask(function: str, ranks: int, **arguments: Any) -> Any:
