@@ -53,7 +53,7 @@ endfunction()
 
 mergewise_export(core compressor_spec.hpp device_kind.hpp dtype.hpp error.hpp host_pace.hpp options.hpp run_modes.hpp segment.hpp
                  units.hpp)
-mergewise_export(config memory_config.hpp node.hpp run_config.hpp simulate_config.hpp)
+mergewise_export(config memory_config.hpp node.hpp run_config.hpp run_request.hpp simulate_config.hpp)
 mergewise_export(cost algorithm.hpp cluster.hpp cost_model.hpp fit.hpp link_kind.hpp profile.hpp wire.hpp)
 mergewise_export(plan merge_plan.hpp time_model.hpp timeline.hpp)
 mergewise_export(strategies registry.hpp strategy.hpp)
