@@ -16,13 +16,14 @@ ranks: [1, 4, 16, 64]
 link: {clusters: [ethernet_1g, ethernet_2_5g, ethernet_10g]}
 
 compressors: [none, {topk: {density: 0.001}}]
-strategies: [wfbp, single, ddp, mg_wfbp, omgs, mergecomp]
+strategies: [wfbp, single, ddp, tuned, mg_wfbp, omgs, mergecomp]
 strategies_by_compressor:
-  none: [wfbp, single, ddp, mg_wfbp]
-  topk: [wfbp, single, ddp, omgs, mergecomp]
-search: model    # MergeComp predicts its candidate plans, since timing them in every job would take too long.
+  none: [wfbp, single, ddp, tuned, mg_wfbp]
+  topk: [wfbp, single, ddp, tuned, omgs, mergecomp]
+search: model    # MergeComp and `tuned` predict their candidate plans, since timing them in every job would take too long.
 
 # The accelerator's modeled times serve only `simulate` and the estimates of `--dry-run`.
 compute: {mode: gemm, host: none, accelerator: h100}
 
-iterations: {block: 1, max: 10}
+# Each step is corrected to one speed of the machine, so five are enough.
+iterations: {block: 1, max: 5}

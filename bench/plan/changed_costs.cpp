@@ -7,9 +7,9 @@
 
 #include <algorithm>
 #include <functional>
+#include "bench/plan/raised_cost.hpp"
 
 namespace mergewise {
-namespace {
 
 CostModel raised_cost(const CostModel& cost, double factor, Nanoseconds added_ns) {
   const auto raised = [&](Nanoseconds time) { return std::max(factor * time + added_ns, 0.0); };
@@ -24,8 +24,6 @@ CostModel raised_cost(const CostModel& cost, double factor, Nanoseconds added_ns
   for (LinearCost& line : best.lines) line = {raised(line.a_ns), factor * line.b_ns_per_byte};
   return best;
 }
-
-}  // namespace
 
 Bytes TimeModel::smallest_bucket() const {
   Bytes smallest = bytes(0, tensor_count());

@@ -13,7 +13,7 @@ mergewise_library(result
           cgroup.cpp environment.cpp facts.cpp output_checks.cpp cpu_info.cpp report_page.cpp result.cpp result_directory.cpp
           result_reader.cpp comparisons.cpp trust.cpp host_records.cpp resume.cpp run_differences.cpp text_file.cpp trace.cpp utc_now.cpp write_file.cpp
           gpu_flags.cpp
-          gpu_records.cpp job_link.cpp missed_costs.cpp verdict.cpp ${git_revision_source}
+          gpu_records.cpp job_link.cpp missed_costs.cpp one_speed.cpp verdict.cpp ${git_revision_source}
   DEPENDS mergewise::plan mergewise::stats nlohmann_json::nlohmann_json
   PRIVATE fmt::fmt PkgConfig::HWLOC)
 add_dependencies(mergewise_result mergewise_git_revision)

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <cmath>
 
 namespace mergewise {
 
@@ -53,6 +54,26 @@ JobKey key_of(const JobRecord& job) {
 }
 
 SetKey set_key_of(const CaseRecord& record) { return {key_of(record.job), record.set.compressor}; }
+
+JobKey workload_key_of(const CaseRecord& record) {
+  JobKey key = of_workload_entry(key_of(record.job));
+  key.accelerator = record.job.accelerator;
+  return key;
+}
+
+Summary stated_summary(const CaseRecord& record) {
+  Summary summary = record.timed.summary.value();
+  if (const auto& corrected = record.timed.corrected) {
+    summary.median = corrected->step_ns;
+    summary.interval.low = corrected->step_ns * std::exp(-corrected->margin);
+    summary.interval.high = corrected->step_ns * std::exp(corrected->margin);
+  }
+  return summary;
+}
+
+std::optional<Nanoseconds> stated_compute(const CaseRecord& record) {
+  return record.timed.corrected ? record.timed.corrected->compute_ns : record.compute_alone_ns;
+}
 
 std::size_t count_with(std::span<const CaseRecord> cases, CaseStatus status) {
   return static_cast<std::size_t>(std::ranges::count_if(

@@ -26,6 +26,7 @@
 #include <span>
 #include <string>
 #include <vector>
+#include "bench/plan/speed_response.hpp"
 
 namespace mergewise {
 
@@ -77,7 +78,7 @@ struct CompressionRecord {
 
 /// Another plan that a strategy makes within the uncertainty of the calibrated costs.
 struct OtherPlan {
-  std::string costs;  ///< "low" or "high" for the ends of the intervals, "link" for nominal costs
+  std::string costs;  ///< "low" or "high" for the ends of the intervals; "link" before method 16
   std::vector<std::size_t> ends;
   Nanoseconds predicted_ns = 0;  ///< with the calibrated costs, like the case's own prediction
 };
@@ -216,9 +217,20 @@ struct Prediction {
   std::optional<Nanoseconds> without_slowdown_ns{};
   std::optional<HookStep> with_hook{};
   std::optional<Assumptions> assumed{};
+  /// speed_response(), if the samples are corrected to one speed of the machine.
+  std::vector<SpeedPoint> steps_by_speed{};
 
   /// Sets the step, its parts and its spans.
   void set_timeline(Timeline timeline);
+};
+
+/// The samples of a case as they would have been at one speed of the machine.
+struct CorrectedSteps {
+  Nanoseconds compute_ns = 0;  ///< that speed, as the step without communication
+  double compute_margin = 0;   ///< half of its 95 % interval, as a logarithm
+  std::vector<Nanoseconds> samples_ns{};
+  Nanoseconds step_ns = 0;  ///< their trimmed mean
+  double margin = 0;        ///< half of its 95 % interval, as a logarithm
 };
 
 /// The timed steps of a run.
@@ -229,8 +241,12 @@ struct Timing {
   std::vector<std::size_t> rounds{};      ///< the number of samples in each; empty if unknown
   std::size_t block = 1;  ///< The samples in a block of the summary's bootstrap, as in the config.
   std::optional<Summary> summary{};
-  /// The step of compute alone in each of those rounds, if it is the base of the efficiency.
+  /// With real layers: the time of each sample before its last backward pass, if that overlaps with
+  /// nothing. The next two have the step of compute alone in each round, and that time of it.
+  std::vector<Nanoseconds> forward_samples_ns{};
   std::vector<Nanoseconds> compute_alone_rounds_ns{};
+  std::vector<Nanoseconds> compute_alone_forward_ns{};
+  std::optional<CorrectedSteps> corrected{};  ///< set by correct_to_one_speed()
   std::string stopped{};       ///< "target", "max", "budget", "signal"
   std::string communicator{};  ///< a description for display
   std::optional<LinkRecord> link{};
@@ -280,6 +296,14 @@ struct CaseRecord {
 }
 
 [[nodiscard]] std::size_t count_with(std::span<const CaseRecord> cases, CaseStatus status);
+
+/// Returns the summary that verdicts and tables use. For a corrected case, its `median` and its
+/// `interval` are those of the corrected step. Throws if the case has no samples.
+[[nodiscard]] Summary stated_summary(const CaseRecord& record);
+/// Returns the step without communication at the speed of that summary.
+[[nodiscard]] std::optional<Nanoseconds> stated_compute(const CaseRecord& record);
+/// Returns what the jobs of one workload have in common on all ranks and networks.
+[[nodiscard]] JobKey workload_key_of(const CaseRecord& record);
 
 /// Returns both steps of a case in the ranking of a cluster. Throws if the case was not planned.
 [[nodiscard]] inline StepPair steps_of(const CaseRecord& record) {

@@ -13,6 +13,7 @@
 #include <limits>
 #include <map>
 #include <tuple>
+#include <cmath>
 
 namespace mergewise {
 namespace {
@@ -34,9 +35,17 @@ MeasuredTimes measured_times(const CaseRecord& record) {
           split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)};
 }
 
+// Corrected steps no longer share the speed of their rounds, so their errors are independent.
+Ratio ratio_of_steps(const CaseRecord& over, const CaseRecord& under, bool interleaved) {
+  const auto& first = over.timed.corrected;
+  const auto& second = under.timed.corrected;
+  if (!first || !second)
+    return time_ratio(measured_times(over), measured_times(under), over.timed.block, interleaved);
+  return with_margin(first->step_ns / second->step_ns, std::hypot(first->margin, second->margin));
+}
+
 Ratio case_ratio(const CaseRecord& over, const CaseRecord& under) {
-  return time_ratio(measured_times(over), measured_times(under), over.timed.block,
-                    over.set.compressor == under.set.compressor);
+  return ratio_of_steps(over, under, over.set.compressor == under.set.compressor);
 }
 
 }  // namespace
@@ -50,7 +59,7 @@ bool ran_same_plan(const CaseRecord& a, const CaseRecord& b) {
 std::size_t typical_case(std::span<const CaseRecord> cases, const CaseIndices& of_plan) {
   CaseIndices indices = with_intervals(cases, of_plan);
   std::ranges::sort(indices, {},
-                    [&](std::size_t i) { return std::pair(cases[i].timed.summary->median, i); });
+                    [&](std::size_t i) { return std::pair(stated_summary(cases[i]).median, i); });
   return indices[(indices.size() - 1) / 2];
 }
 
@@ -72,7 +81,7 @@ PlanComparison compare_pair(std::span<const CaseRecord> cases, const CaseIndices
 }
 
 Ratio ratio_across_jobs(const CaseRecord& over, const CaseRecord& under) {
-  return time_ratio(measured_times(over), measured_times(under), over.timed.block, false);
+  return ratio_of_steps(over, under, false);
 }
 
 PlanComparison compare_cases(const CaseRecord& first, const CaseRecord& other) {

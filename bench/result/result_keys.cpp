@@ -324,6 +324,11 @@ void fields(auto& io, Is<Assumptions> auto& assumed) {
   io("remarks", assumed.remarks);
 }
 
+void fields(auto& io, Is<SpeedPoint> auto& point) {
+  io("compute_alone_ns", point.compute_ns);
+  io("step_ns", point.step_ns);
+}
+
 void fields(auto& io, Is<Prediction> auto& predicted) {
   io("predicted_ns", predicted.step_ns);
   // A step without communication has parts too, which are all 0.
@@ -337,6 +342,7 @@ void fields(auto& io, Is<Prediction> auto& predicted) {
   io("without_slowdown_ns", predicted.without_slowdown_ns, kOmit);
   io("with_hook", predicted.with_hook, kOmit);
   io("assumed", predicted.assumed, kOmit);
+  io("predicted_by_speed", predicted.steps_by_speed, kOmit);
 }
 
 void fields(auto& io, Is<Summary> auto& summary) {
@@ -386,13 +392,24 @@ void fields(auto& io, Is<CompressionRecord> auto& record) {
   io("simulated", record.simulated, kOmit);
 }
 
+void fields(auto& io, Is<CorrectedSteps> auto& corrected) {
+  io("compute_alone_ns", corrected.compute_ns);
+  io("compute_alone_margin", corrected.compute_margin);
+  io("samples_ns", corrected.samples_ns);
+  io("step_ns", corrected.step_ns);
+  io("margin", corrected.margin);
+}
+
 void fields(auto& io, Is<Timing> auto& timed) {
   io("verified", timed.verified, kOptional);
   io("warmup_ns", timed.warmup_ns, kOptional);
   io("samples_ns", timed.samples_ns);
   io("rounds", timed.rounds, kOmit);
   io("summary", timed.summary);
+  io("forward_samples_ns", timed.forward_samples_ns, kOmit);
   io("compute_alone_rounds_ns", timed.compute_alone_rounds_ns, kOmit);
+  io("compute_alone_forward_ns", timed.compute_alone_forward_ns, kOmit);
+  io("corrected", timed.corrected, kOmit);
   io("stopped", timed.stopped);
   io("communicator", timed.communicator, kNull);
   io("link", timed.link);

@@ -258,7 +258,11 @@ json to_json(const StrategyVerdict& verdict) {
            {"rankings", json::array()},
            {"scores", json::array()},
            {"headlines", json::array()}};
-  for (const CaseRow& row : verdict.rows) out["rows"].push_back(case_row_json(row));
+  if (!verdict.correction.empty()) out["correction"] = verdict.correction;
+  for (const CaseRow& row : verdict.rows) {
+    out["rows"].push_back(case_row_json(row));
+    if (row.is_corrected) out["rows"].back()["corrected"] = true;
+  }
   for (const JobRanking& ranking : verdict.rankings)
     out["rankings"].push_back(job_ranking_json(ranking));
   for (const Scores& scores : verdict.scores) out["scores"].push_back(scores_json(scores));

@@ -25,7 +25,7 @@ namespace mergewise {
 enum class VerdictBasis {
   kMeasured,   ///< medians of one run, with the noise of its samples
   kPredicted,  ///< predictions, which have no intervals
-  kLaunches,   ///< geometric means of several runs' medians, with the noise between these runs
+  kLaunches,   ///< geometric means of several runs' steps, with the noise between these runs
 };
 
 /// A step divided by a baseline's step, minus 1. A negative change is a gain.
@@ -192,6 +192,9 @@ struct StrategyVerdict {
   std::vector<Scores> scores{};
   std::vector<Headline> headlines{};       ///< That without compression comes first.
   std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
+
+  /// A sentence on the speed to which the steps are corrected, or "" if that moved no figure.
+  std::string correction{};
 
   std::string versus{};  ///< the label of the strategy that --baseline names, or ""
   /// By that strategy's compressor, and then by the rival's. The strongest rival comes first.

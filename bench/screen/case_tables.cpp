@@ -31,10 +31,10 @@ std::optional<CaseStep> step_of(const StepEvidence& evidence, const StrategyVerd
   if (const RankedCase* row = verdict.ranking_of(index).row_of(index))
     return CaseStep{.median_ns = row->step_ns, .interval = row->interval_ns};
   const auto median = evidence.mean_of({index}, [](const CaseRecord& record) {
-    return is_timed(record) ? std::optional(record.timed.summary.value().median) : std::nullopt;
+    return is_timed(record) ? std::optional(stated_summary(record).median) : std::nullopt;
   });
   if (!median) return std::nullopt;
-  const Summary& summary = evidence.cases()[index].timed.summary.value();
+  const Summary summary = stated_summary(evidence.cases()[index]);
   const bool has_interval = evidence.launches() == 1 && summary.count >= kMinSamplesForInterval;
   return CaseStep{.median_ns = *median,
                   .interval = has_interval ? std::optional(summary.interval) : std::nullopt};

@@ -50,8 +50,8 @@ std::string matrix_cell(std::span<const CaseRecord> cases, const StrategyVerdict
   if (row != nullptr) {
     step = step_cell(*row);
   } else if (verdict.launches == 1 && is_timed(cases[index])) {
-    step = step_in_ms(cases[index].timed.summary.value().median,
-                      cases[index].timed.summary.value().median);
+    step = step_in_ms(stated_summary(cases[index]).median,
+                      stated_summary(cases[index]).median);
   } else {
     return facts.status == CaseStatus::kOk ? "-" : name_of(facts.status);
   }

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include "bench/stats/trimmed_mean.hpp"
 
 namespace mergewise {
 namespace {
@@ -32,25 +33,17 @@ double margin_above(const Summary& over, const Summary& under, std::size_t block
 }
 
 // The middle of some values, and half the width of its 95 % interval.
-struct TrimmedMean {
+struct Middle {
   double value;
   double margin;
 };
 
-// A fifth of the values at each end count only by their rank, so that a disturbed round hides no
-// difference (Tukey and McLaughlin's trimmed t). Fewer than 7 values have none to spare. That test
-// errs in up to 6.5 % where it promises 5, and a run compares many pairs, so it is asked for 3.
-TrimmedMean trimmed_mean(std::vector<double> values) {
-  std::ranges::sort(values);
-  const std::size_t cut = values.size() < 7 ? 0 : values.size() / 5;
-  const auto kept = std::span(values).subspan(cut, values.size() - 2 * cut);
-  for (double& value : values) value = std::clamp(value, kept.front(), kept.back());
-  const double middle = mean(values);
-  double squares = 0;
-  for (const double value : values) squares += (value - middle) * (value - middle);
-  const std::size_t degrees = kept.size() - 1;
-  return {mean(kept), student_bound(0.03, degrees) *
-                          std::sqrt(squares / static_cast<double>(kept.size() * degrees))};
+// A fifth of the values at each end is trimmed, so that a disturbed round hides no difference. Fewer
+// than 7 values have none to spare. That test errs in up to 6.5 % where it promises 5, and a run
+// compares many pairs, so it is asked for 3.
+Middle middle_of(const std::vector<double>& values) {
+  const TrimmedMean trimmed = trimmed_mean(values, values.size() < 7 ? 0 : values.size() / 5);
+  return {trimmed.value, student_bound(0.03, trimmed.degrees) * std::sqrt(trimmed.variance)};
 }
 
 // Returns the margin that the samples would have if all were independent.
@@ -59,7 +52,7 @@ double least_margin(const SampleRounds& rounds) {
   for (const auto round : rounds) {
     for (const double sample : round) logs.push_back(log_ratio(sample, 1));
   }
-  return logs.size() < kMinSamplesForInterval ? 0 : trimmed_mean(std::move(logs)).margin;
+  return logs.size() < kMinSamplesForInterval ? 0 : middle_of(logs).margin;
 }
 
 }  // namespace
@@ -78,6 +71,11 @@ const char* name_of(Ordering ordering) {
       break;
   }
   return "too_few_samples";
+}
+
+Ratio with_margin(double value, double margin) {
+  return {.value = value,
+          .interval = {.low = value * std::exp(-margin), .high = value * std::exp(margin), .confidence = 0.95}};
 }
 
 Ratio median_ratio(const Summary& over, const Summary& under, std::size_t block) {
@@ -105,7 +103,7 @@ Ratio time_ratio(const MeasuredTimes& over, const MeasuredTimes& under, std::siz
   std::vector<double> logs;
   for (std::size_t i = 0; i < shared; ++i)
     logs.push_back(log_ratio(median(over.rounds[i]), median(under.rounds[i])));
-  const TrimmedMean paired = trimmed_mean(std::move(logs));
+  const Middle paired = middle_of(logs);
   interval.low = std::min(std::exp(paired.value - paired.margin), ratio.value);
   interval.high = std::max(std::exp(paired.value + paired.margin), ratio.value);
   return ratio;

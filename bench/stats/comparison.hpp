@@ -26,6 +26,9 @@ struct Ratio {
   Interval interval;
 };
 
+/// Returns a ratio whose 95 % interval reaches this far on either side of its logarithm.
+[[nodiscard]] Ratio with_margin(double value, double margin);
+
 /// Returns the ratio of the medians of `over` and `under`, whose intervals were bootstrapped with
 /// blocks of `block` samples. Swapping the two gives the reciprocal.
 [[nodiscard]] Ratio median_ratio(const Summary& over, const Summary& under, std::size_t block);

@@ -38,7 +38,7 @@ void add_printed_times(PrintedCase& own, VerdictBasis basis) {
   if (basis == VerdictBasis::kPredicted) {
     own.step_ns = own.predicted_ns = record.predicted.step_ns;
   } else if (basis == VerdictBasis::kMeasured && is_timed(record)) {
-    own.step_ns = record.timed.summary.value().median;
+    own.step_ns = stated_summary(record).median;
     own.predicted_ns = record.predicted.step_ns;
   }
   if (const RankedCase* const ranked = own.ranking.row_of(own.index)) {
@@ -154,7 +154,8 @@ RowCells last_csv_cells(const PrintedCase& own) {
           {"versus_fraction", versus ? csv_number(versus->value) : unchanged},
           {"versus_low_fraction", changes.first},
           {"versus_high_fraction", changes.second},
-          {"versus_case", base ? std::to_string(*base) : ""}};
+          {"versus_case", base ? std::to_string(*base) : ""},
+          {"corrected_to_compute_alone_ns", row.is_corrected ? csv_number(row.compute_alone_ns) : ""}};
 }
 
 // Each option that is swept over numbers gets a column, so that it can be plotted.
@@ -386,6 +387,7 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
   }
   // The table of the cases comes first, because scripts read it from the first line on.
   if (is_csv) return text;
+  if (!verdict.correction.empty()) text += "\n" + markdown_text(verdict.correction) + "\n";
   if (has_scaling_tables(cases, verdict)) {
     text += markdown_scaling(cases, verdict);
   } else if (has_step_matrix(cases, verdict)) {

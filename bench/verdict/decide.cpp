@@ -13,6 +13,7 @@
 #include <map>
 #include <set>
 #include <tuple>
+#include "bench/verdict/speed_text.hpp"
 
 namespace mergewise {
 namespace {
@@ -200,6 +201,7 @@ std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& ranki
 StrategyVerdict decide_verdict(const StepEvidence& evidence) {
   StrategyVerdict verdict{
       .basis = evidence.basis(), .launches = evidence.launches(), .rows = rows_of(evidence)};
+  verdict.correction = correction_text(evidence);
   verdict.rankings = rank_jobs(evidence, verdict.rows);
   std::set<std::size_t> skipped;
   for (const JobRanking& ranking : verdict.rankings) {

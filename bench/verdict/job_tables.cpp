@@ -97,7 +97,7 @@ struct TimeColumn {
 
 std::vector<TimeColumn> time_columns(const JobTable& table) {
   std::vector<TimeColumn> columns{{"step [95 %]", [](const TableLine& line, Nanoseconds) {
-                                     return median_text(*line.record.timed.summary);
+                                     return median_text(stated_summary(line.record));
                                    }}};
   if (sends_nothing(table.lines[0].row.flags)) return columns;
   if (table.changes_header != nullptr) {
@@ -105,7 +105,7 @@ std::vector<TimeColumn> time_columns(const JobTable& table) {
         {table.changes_header, [](const TableLine& line, Nanoseconds) { return line.change; }});
   }
   columns.push_back({"added", [](const TableLine& line, Nanoseconds step) {
-                       const auto& alone = line.record.compute_alone_ns;
+                       const auto alone = stated_compute(line.record);
                        return alone ? milliseconds(step - *alone) : "-";
                      }});
   columns.push_back({"hidden", [](const TableLine& line, Nanoseconds) {
@@ -146,7 +146,7 @@ std::string time_table(const JobTable& table, std::vector<std::string> said) {
     if (!table.has_one_compressor) row.push_back(record.set.compressor);
     row.push_back(buckets_text(line.row));
     for (const TimeColumn& column : columns)
-      row.push_back(record.timed.summary ? column.cell(line, record.timed.summary->median) : "-");
+      row.push_back(record.timed.summary ? column.cell(line, stated_summary(record).median) : "-");
     std::vector<std::string> remarks = remarks_of(line);
     for (const std::string& remark : said) std::erase(remarks, remark);
     row.push_back(record.timed.summary ? join(remarks) : status_remark(line.row));
@@ -189,14 +189,14 @@ std::string verification_table(std::span<const TableLine> lines) {
 void compare_with_fastest(JobTable& table) {
   std::vector<Nanoseconds> steps;
   for (const TableLine& line : table.lines) {
-    if (is_timed(line.record)) steps.push_back(line.record.timed.summary.value().median);
+    if (is_timed(line.record)) steps.push_back(stated_summary(line.record).median);
   }
   if (steps.size() < 2) return;
   const Nanoseconds fastest = std::ranges::min(steps);
   table.changes_header = "over fastest";
   for (TableLine& line : table.lines) {
     if (is_timed(line.record))
-      line.change = change_text(line.record.timed.summary.value().median / fastest - 1);
+      line.change = change_text(stated_summary(line.record).median / fastest - 1);
   }
 }
 

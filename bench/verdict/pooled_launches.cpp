@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <map>
+#include "bench/result/one_speed.hpp"
 
 namespace mergewise {
 namespace {
@@ -190,9 +191,10 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
         (launch.file.parent_path().filename() / launch.file.filename()).generic_string());
     run_ids.push_back(launch.result.run_id);
   }
-  std::vector<std::span<const CaseRecord>> cases;
-  for (const StoredLaunch& launch : launches) cases.emplace_back(launch.result.cases);
-  const StrategyVerdict verdict = decide_verdict(StepEvidence(cases));
+  std::vector<std::span<CaseRecord>> cases;
+  for (StoredLaunch& launch : launches) cases.emplace_back(launch.result.cases);
+  correct_to_one_speed(cases);
+  const StrategyVerdict verdict = decide_verdict(StepEvidence(std::vector<std::span<const CaseRecord>>(std::from_range, cases)));
   nlohmann::json spreads = nlohmann::json::array();
   for (std::size_t i = 0; i < cases.front().size(); ++i)
     spreads.push_back(spread_json(launches, i));

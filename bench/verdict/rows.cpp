@@ -24,7 +24,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <functional>
 #include <map>
 #include <utility>
 
@@ -210,7 +209,12 @@ std::optional<double> slowdown_share(const CaseRecord& record, VerdictBasis basi
   return *record.recorded.compute_slowdown_ns / record.compute_alone_ns.value();
 }
 
-std::optional<double> comm_ratio_of(const CaseRecord& record) { return record.set.comm_ratio; }
+// A modeled network takes as long at any speed of the machine, so only the backward pass changes.
+std::optional<double> comm_ratio_of(const CaseRecord& record) {
+  const auto& corrected = record.timed.corrected;
+  if (!record.set.comm_ratio || !corrected || !record.compute_alone_ns) return record.set.comm_ratio;
+  return *record.set.comm_ratio * *record.compute_alone_ns / corrected->compute_ns;
+}
 
 // A real link, the memory or the steps between batches can keep a job from its ratio.
 std::optional<double> missed_ratio(const StepEvidence& evidence, std::size_t index) {
@@ -289,7 +293,8 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   if (row.hidden) row.hidden_interval = hidden_interval(evidence, index);
   row.compute_slowdown = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return slowdown_share(record, evidence.basis()); });
-  row.compute_alone_ns = evidence.mean_of({index}, std::mem_fn(&CaseRecord::compute_alone_ns));
+  row.compute_alone_ns = evidence.mean_of({index}, stated_compute);
+  row.is_corrected = evidence.cases()[index].timed.corrected.has_value();
   row.comm_ratio = evidence.mean_of({index}, comm_ratio_of);
   if (stalling_of(evidence, index)) row.flags.add(Flag::kStalledSteps);
   if (is_mispredicted(evidence, index)) row.flags.add(Flag::kMispredicted);

@@ -7,16 +7,10 @@
 
 #include <cmath>
 #include <map>
+#include <algorithm>
 
 namespace mergewise {
 namespace {
-
-// What the jobs of one workload have in common on all ranks and networks.
-JobKey workload_of(const CaseRecord& record) {
-  JobKey key = of_workload_entry(key_of(record.job));
-  key.accelerator = record.job.accelerator;
-  return key;
-}
 
 bool has_time_in_all_launches(const StepEvidence& evidence, std::size_t i) {
   if (evidence.basis() == VerdictBasis::kPredicted) return evidence.has_step(i);
@@ -33,13 +27,13 @@ std::map<JobKey, std::size_t> one_rank_cases(const StepEvidence& evidence,
     const CaseRecord& record = evidence.cases()[i];
     const bool is_plain = record.job.ranks == 1 && record.set.compressor == "none";
     if (!is_plain || !has_time_in_all_launches(evidence, i)) continue;
-    const auto [base, is_new] = bases.try_emplace(workload_of(record), i);
+    const auto [base, is_new] = bases.try_emplace(workload_key_of(record), i);
     if (rows[i].is_default && !rows[base->second].is_default) base->second = i;
   }
   return bases;
 }
 
-// Dividing round by round cancels a machine's drift, which would be a few points between sets.
+// Results before method 16 have no forward times. Dividing round by round cancels some of the drift.
 Ratio against_compute_alone(const CaseRecord& record) {
   const Timing& timed = record.timed;
   const std::vector<Nanoseconds>& alone = timed.compute_alone_rounds_ns;
@@ -56,18 +50,32 @@ Ratio against_compute_alone(const CaseRecord& record) {
   return ratio;
 }
 
-Ratio efficiency_in_launch(std::span<const CaseRecord> cases, std::size_t i, std::size_t base) {
-  if (!cases[i].timed.compute_alone_rounds_ns.empty()) return against_compute_alone(cases[i]);
+// If the same processes run one rank and this job, the step of one rank is this job's compute alone.
+Ratio efficiency_in_launch(const StepEvidence& evidence, std::size_t launch, std::size_t i,
+                           std::size_t base) {
+  const CaseRecord& record = evidence.cases(launch)[i];
+  const CaseRecord& alone = evidence.cases(launch)[base];
+  const Timing& timed = record.timed;
+  if (timed.corrected && record.job.running_ranks == alone.job.running_ranks) {
+    return with_margin(timed.corrected->compute_ns / evidence.step_in(launch, i),
+                       std::hypot(timed.corrected->margin, timed.corrected->compute_margin));
+  }
+  const auto is_one_process = [](const CaseRecord& other) { return other.job.running_ranks == 1; };
+  if (!timed.compute_alone_rounds_ns.empty() && std::ranges::all_of(evidence.cases(), is_one_process) &&
+      std::ranges::any_of(evidence.cases(), is_on_named_network))
+    return against_compute_alone(record);
   if (i == base) return {.value = 1, .interval = {.low = 1, .high = 1}};
-  return ratio_across_jobs(cases[base], cases[i]);
+  Ratio ratio = ratio_across_jobs(alone, record);
+  if (evidence.launches() > 1) ratio.value = evidence.step_in(launch, base) / evidence.step_in(launch, i);
+  return ratio;
 }
 
 Estimate measured_efficiency(const StepEvidence& evidence, std::size_t i, std::size_t base) {
-  Ratio ratio = efficiency_in_launch(evidence.cases(), i, base);
+  Ratio ratio = efficiency_in_launch(evidence, 0, i, base);
   if (evidence.launches() > 1) {
     std::vector<double> logs;
     for (std::size_t launch = 0; launch < evidence.launches(); ++launch)
-      logs.push_back(std::log(efficiency_in_launch(evidence.cases(launch), i, base).value));
+      logs.push_back(std::log(efficiency_in_launch(evidence, launch, i, base).value));
     ratio = between_launches(logs);
   } else if (!evidence.step_interval(i) || !evidence.step_interval(base)) {
     return {.value = ratio.value};
@@ -111,7 +119,7 @@ void add_scaling(const StepEvidence& evidence, std::span<CaseRow> rows) {
     const CaseRecord& record = evidence.cases()[i];
     if (record.job.ratio_fit || !has_time_in_all_launches(evidence, i)) continue;
     CaseRow& row = rows[i];
-    const auto base = bases.find(workload_of(record));
+    const auto base = bases.find(workload_key_of(record));
     if (is_predicted && record.compute_alone_ns && evidence.step(i) > 0) {
       row.efficiency = {.value = *record.compute_alone_ns / evidence.step(i)};
     } else if (!is_predicted && base != bases.end()) {

@@ -47,7 +47,7 @@ std::optional<GainParts> measured_gain_parts(const CaseRecord& of, const CaseRec
   const auto& before = over.recorded.breakdown;
   const auto& after = of.recorded.breakdown;
   if (!before || !after) return std::nullopt;
-  const Nanoseconds saved = over.timed.summary.value().median - of.timed.summary.value().median;
+  const Nanoseconds saved = stated_summary(over).median - stated_summary(of).median;
   const Nanoseconds communication = before->busy_ns - after->busy_ns;
   // The gain in the recorded timelines differs from the gain of the medians. The difference is
   // attributed to the noisiest part. That is the compute, unless it is simulated and there is no
@@ -76,11 +76,12 @@ StepEvidence::StepEvidence(std::span<const CaseRecord> cases, bool simulated)
     : launches_{cases}, basis_(simulated ? VerdictBasis::kPredicted : VerdictBasis::kMeasured) {}
 
 StepEvidence::StepEvidence(std::vector<std::span<const CaseRecord>> launches)
-    : launches_(std::move(launches)), basis_(VerdictBasis::kLaunches) {}
+    : launches_(std::move(launches)), basis_(VerdictBasis::kLaunches), paired_(launches_) {}
 
-Nanoseconds StepEvidence::step_of(const CaseRecord& record) const {
-  return basis_ == VerdictBasis::kPredicted ? record.predicted.step_ns.value()
-                                            : record.timed.summary.value().median;
+Nanoseconds StepEvidence::step_in(std::size_t launch, std::size_t i) const {
+  const CaseRecord& record = launches_[launch][i];
+  if (basis_ == VerdictBasis::kPredicted) return record.predicted.step_ns.value();
+  return stated_summary(record).median * (paired_ ? paired_->factor(launch, i) : 1);
 }
 
 bool StepEvidence::has_time(std::size_t i) const {
@@ -115,20 +116,20 @@ Ordering StepEvidence::within_bounds(Ordering ordering, const CaseList& of,
 }
 
 Nanoseconds StepEvidence::step(std::size_t i) const {
-  if (launches() == 1) return step_of(cases()[i]);
+  if (launches() == 1) return step_in(0, i);
   std::vector<double> logs;
-  for (const auto launch : launches_) logs.push_back(log_step(step_of(launch[i])));
+  for (std::size_t launch = 0; launch < launches(); ++launch) logs.push_back(log_step(step_in(launch, i)));
   return std::exp(mean(logs));
 }
 
 std::optional<Interval> StepEvidence::step_interval(std::size_t i) const {
   if (basis_ == VerdictBasis::kPredicted) return std::nullopt;
   if (basis_ == VerdictBasis::kMeasured) {
-    const Summary& summary = cases()[i].timed.summary.value();
+    const Summary summary = stated_summary(cases()[i]);
     return summary.count < kMinSamplesForInterval ? std::nullopt : std::optional(summary.interval);
   }
   std::vector<double> logs;
-  for (const auto launch : launches_) logs.push_back(log_step(step_of(launch[i])));
+  for (std::size_t launch = 0; launch < launches(); ++launch) logs.push_back(log_step(step_in(launch, i)));
   return between_launches(logs).interval;
 }
 
@@ -210,8 +211,7 @@ std::optional<Ratio> StepEvidence::mean_ratio(const CaseList& of, const CaseList
   for (std::size_t k = 0; k < of.size(); ++k) {
     if (skips_equal_plans && same_plan(of[k], over[k])) continue;
     for (std::size_t launch = 0; launch < launches(); ++launch) {
-      const auto own = launches_[launch];
-      logs[launch] += (log_step(step_of(own[of[k]])) - log_step(step_of(own[over[k]]))) / jobs;
+      logs[launch] += (log_step(step_in(launch, of[k])) - log_step(step_in(launch, over[k]))) / jobs;
     }
     if (basis_ != VerdictBasis::kMeasured) continue;
     const PlanComparison pair = compare_cases(cases()[of[k]], cases()[over[k]]);
@@ -219,7 +219,11 @@ std::optional<Ratio> StepEvidence::mean_ratio(const CaseList& of, const CaseList
     squares_below += std::pow(std::log(pair.ratio.interval.low / pair.ratio.value), 2);
     squares_above += std::pow(std::log(pair.ratio.interval.high / pair.ratio.value), 2);
   }
-  if (basis_ == VerdictBasis::kLaunches) return between_launches(logs);
+  if (paired_) {
+    const bool is_pair = of.size() == 1 && !(skips_equal_plans && same_plan(of[0], over[0]));
+    const auto margin = is_pair ? paired_->margin(of[0], over[0]) : std::nullopt;
+    return margin ? with_margin(std::exp(mean(logs)), *margin) : between_launches(logs);
+  }
   // The jobs ran one after another, so their errors are independent and add in quadrature.
   return Ratio{std::exp(logs[0]),
                {std::exp(logs[0] - std::sqrt(squares_below) / jobs),

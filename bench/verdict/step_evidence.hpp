@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 #include <vector>
+#include "bench/verdict/paired_launches.hpp"
 
 namespace mergewise {
 
@@ -51,6 +52,8 @@ class StepEvidence {
   /// comparison can prove it faster, but never slower or equal.
   [[nodiscard]] bool is_machine_bound(std::size_t i) const;
   [[nodiscard]] Nanoseconds step(std::size_t i) const;
+  /// Returns the step that one launch contributes to step().
+  [[nodiscard]] Nanoseconds step_in(std::size_t launch, std::size_t i) const;
   [[nodiscard]] std::optional<Interval> step_interval(std::size_t i) const;
   /// This holds only if it holds in every launch.
   [[nodiscard]] bool same_plan(std::size_t i, std::size_t j) const;
@@ -97,12 +100,12 @@ class StepEvidence {
   [[nodiscard]] bool misses_network(std::size_t i) const;
   [[nodiscard]] Ordering within_bounds(Ordering ordering, const CaseList& of,
                                        const CaseList& over) const;
-  [[nodiscard]] Nanoseconds step_of(const CaseRecord& record) const;
   [[nodiscard]] std::optional<Ratio> mean_ratio(const CaseList& of, const CaseList& over,
                                                 bool skips_equal_plans) const;
 
   std::vector<std::span<const CaseRecord>> launches_;
   VerdictBasis basis_;
+  std::optional<PairedLaunches> paired_;  // only of several launches
 };
 
 }  // namespace mergewise

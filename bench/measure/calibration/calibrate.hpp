@@ -113,13 +113,13 @@ struct CompressorCosts {
     return compress.stopped || decompress.stopped || reduce.stopped || rounds.stopped;
   }
 };
+enum class CompressorParts { kBoth, kDecompression };
 /// Times compressing a bucket of nearly normal gradients, and decompressing the messages of `ranks`
 /// ranks into their mean. Each gets half of the budget, and runs back to back on the compute
 /// stream. Sizes are those of the uncompressed bucket, which is one multi-dimensional tensor. The
 /// compressor's warm-up is skipped. The rules of calibrate_collective() apply.
 [[nodiscard]] CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
-                                                   StreamCompressor* compressor, int ranks,
-                                                   CalibrationSettings settings);
+                                                   StreamCompressor* compressor, int ranks, CalibrationSettings settings, CompressorParts parts = CompressorParts::kBoth);
 
 /// Times int8 or int4 on buckets of one tensor, back to back. For a flat exchange, those are the
 /// three kernels. A hierarchical one quantizes on the communication stream, so it has only

@@ -25,6 +25,8 @@ constexpr std::size_t kShift = 1021;
 // again and again would stay in the caches, so up to this many of one size take turns.
 constexpr std::size_t kMaxPlaces = 256;
 constexpr std::size_t kPlaceAlignment = 64;
+// Further ranks repeat the last message, because each new one takes a compression of every size.
+constexpr std::size_t kMaxDistinctMessages = 64;
 
 /// The buckets of one size, which share their messages. `received` is set once it holds those of
 /// all ranks.
@@ -143,11 +145,13 @@ class CompressorLoad {
                                 ranks};
     }
     for (std::size_t rank = 0; rank < ranks; ++rank) {
+      if (rank < kMaxDistinctMessages) {
       stream_.synchronize();
       DeviceFloats(device_).clear(buffers.state.data(), buffers.state.size());
       use_gradient_of(static_cast<int>(rank), buffers);
       compressor_.compress(buffers, step(static_cast<int>(rank), kSteadyIteration), facts(),
                            stream_);
+      }
       receive_message(buffers, rank);
     }
     stream_.synchronize();
@@ -201,14 +205,14 @@ std::vector<std::pair<std::string, const MeasuredCosts*>> CompressorCosts::parts
 }
 
 CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
-                                     StreamCompressor* compressor, int ranks,
-                                     CalibrationSettings settings) {
+                                     StreamCompressor* compressor, int ranks, CalibrationSettings settings, CompressorParts parts) {
+  const bool compresses = parts == CompressorParts::kBoth;
   settings.variants = {CostVariant::kBackToBack};
   settings.budget_ns /= 2;
   CompressorCosts costs;
   if (settings.sizes.empty()) return costs;
   if (device == nullptr) {
-    costs.compress = detail::Calibrator(control, settings).run();
+    if (compresses) costs.compress = detail::Calibrator(control, settings).run();
     costs.decompress = detail::Calibrator(control, settings).run();
     return costs;
   }
@@ -218,7 +222,7 @@ CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
                       settings.dtype);
   const detail::Operation compress = [&](Bytes bytes) { load.compress(bytes); };
   const detail::Operation decompress = [&](Bytes bytes) { load.decompress(bytes); };
-  costs.compress = detail::Calibrator(control, settings, *device, *stream, compress).run();
+  if (compresses) costs.compress = detail::Calibrator(control, settings, *device, *stream, compress).run();
   costs.decompress = detail::Calibrator(control, settings, *device, *stream, decompress).run();
   return costs;
 }

@@ -63,10 +63,6 @@ Nanoseconds mean_queueing(const IterationStamps& iteration, const MergePlan& pla
 OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
                         const TimeModel& model) {
   OverlapSample sample{.queueing_ns = mean_queueing(iteration, plan, model)};
-  for (const StampedSpan& span : iteration.spans) {
-    if (span.activity == Activity::kBackward)
-      sample.backward_ns += static_cast<double>(span.end - span.begin);
-  }
   std::vector<StampedSpan> compute = iteration.spans;
   std::erase_if(compute, [](const StampedSpan& span) { return span.lane != Lane::kCompute; });
   for (const StampedSpan& span : compute)
@@ -92,7 +88,6 @@ OverlapSample sample_of(const IterationStamps& iteration, const MergePlan& plan,
 OverlapSample combined_sample(const std::vector<std::string>& all, const MergePlan& plan) {
   OverlapSample sum;
   double count = 0;
-  Nanoseconds slowest_pass = 0;  // A step lasts as long as its slowest rank takes.
   // The least counts, because the other ranks' collectives also wait for the slowest rank's
   // gradients.
   Nanoseconds least_queueing = std::numeric_limits<double>::infinity();
@@ -100,13 +95,12 @@ OverlapSample combined_sample(const std::vector<std::string>& all, const MergePl
     for (const OverlapSample& sample : from_bytes<OverlapSample>(bytes)) {
       sum.lost_ns += sample.lost_ns;
       sum.overlapped_ns += sample.overlapped_ns;
-      slowest_pass = std::max(slowest_pass, sample.backward_ns);
       least_queueing = std::min(least_queueing, sample.queueing_ns);
       count += 1;
     }
   }
   return {sum.lost_ns / count, sum.overlapped_ns / count,
-          static_cast<double>(plan.groups.size() - 1), slowest_pass, least_queueing};
+          static_cast<double>(plan.groups.size() - 1), least_queueing};
 }
 
 // Runs one iteration, and combines the samples of the ranks that take part.
@@ -121,13 +115,19 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
   return from_bytes<OverlapSample>(combined).at(0);
 }
 
+// Noise is on either side of 0, so it rarely exceeds the resolution in four of five rounds.
+double median_if_shown(const std::vector<double>& values, double resolution) {
+  const auto shown = std::ranges::count_if(values, [&](double value) { return value > resolution; });
+  return shown > 0 && 5 * shown >= 4 * std::ssize(values) ? median(values) : 0;
+}
+
 double fitted_slowdown(std::span<const OverlapSample> samples, Nanoseconds overhead) {
   std::vector<double> shares;
   for (const OverlapSample& one : samples) {
     if (one.overlapped_ns > 0)
       shares.push_back((one.lost_ns - one.buckets * overhead) / one.overlapped_ns);
   }
-  return shares.empty() ? 0 : std::clamp(median(shares), 0.0, kMaxSlowdown);
+  return std::min(median_if_shown(shares, 0), kMaxSlowdown);
 }
 
 Nanoseconds fitted_overhead(std::span<const OverlapSample> samples, double slowdown) {
@@ -138,8 +138,7 @@ Nanoseconds fitted_overhead(std::span<const OverlapSample> samples, double slowd
   }
   // A smaller time is that of the events which measure it.
   constexpr Nanoseconds kResolutionNs = 1000;
-  const auto shown = std::ranges::count_if(times, [](double time) { return time > kResolutionNs; });
-  return shown > 0 && 5 * shown >= 4 * std::ssize(times) ? median(times) : 0;
+  return median_if_shown(times, kResolutionNs);
 }
 
 }  // namespace
@@ -169,16 +168,17 @@ Nanoseconds job_queueing(const OverlapCosts& costs, const Profile& profile) {
 std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeModel& model,
                                                   ProbedLayers layers, OverlapRounds rounds) {
   if (!model.has_transfer_cost()) return std::nullopt;
-  const bool real_compute = layers != ProbedLayers::kSimulated;
+  const bool may_be_slowed = layers == ProbedLayers::kRealOnCpu || layers == ProbedLayers::kRealOnGpu;
+  const bool on_cpu = layers == ProbedLayers::kRealOnCpu || layers == ProbedLayers::kRealBesideWaits;
   // A CPU's layers vary by more than 32 buckets cost. That noise must not be multiplied for a plan
   // with a bucket for each tensor.
-  const std::size_t many = layers == ProbedLayers::kRealOnCpu
+  const std::size_t many = on_cpu
                                ? std::clamp(model.tensor_count(), kManyBuckets, kMostBuckets)
                                : kManyBuckets;
   std::vector<ProbedPlan> probes;
   Nanoseconds round_ns = 0;
   for (const std::size_t buckets : {std::size_t{1}, many, kFewBuckets}) {
-    if (buckets == kFewBuckets && !real_compute) break;
+    if (buckets == kFewBuckets && !may_be_slowed) break;
     probes.push_back(
         {plan_from_ends("calibration", equal_buckets(model, buckets), model.collective())});
     round_ns += predict_iteration(model, probes.back().plan) - model.earlier_passes();
@@ -205,12 +205,7 @@ std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeMod
   for (ProbedPlan& probe : probes) {
     for (std::size_t i = 0; i < single.size(); ++i) probe.samples[i].lost_ns -= single[i].lost_ns;
   }
-  OverlapCosts costs = fit_overlap_costs(
-      real_compute ? probes[2].samples : std::vector<OverlapSample>(), probes[1].samples);
-  std::vector<double> passes;
-  for (const OverlapSample& sample : single) passes.push_back(sample.backward_ns);
-  costs.backward_ns = median(passes);
-  return costs;
+  return fit_overlap_costs(may_be_slowed ? probes[2].samples : std::vector<OverlapSample>(), probes[1].samples);
 }
 
 }  // namespace mergewise

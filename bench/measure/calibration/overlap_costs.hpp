@@ -18,8 +18,6 @@ namespace mergewise {
 struct OverlapCosts {
   double slowdown = 0;
   Nanoseconds bucket_overhead_ns = 0;
-  /// The median time of the slowest rank's backward pass without overlap, or 0.
-  Nanoseconds backward_ns = 0;
   /// How much longer than calibrated a collective takes that starts while these layers run. It is
   /// negative if they are shorter than the kernels of the calibration.
   Nanoseconds queueing_ns = 0;
@@ -33,12 +31,11 @@ struct OverlapSample {
   /// and the fitted slowdown then accounts for both.
   Nanoseconds overlapped_ns = 0;
   double buckets = 0;           ///< further ones
-  Nanoseconds backward_ns = 0;  ///< The time of its own backward pass.
   Nanoseconds queueing_ns = 0;  ///< The mean over its own collectives that started under a layer.
 };
 
 /// Fits the slowdown to the samples of a plan with `few` buckets, and the overhead to those with
-/// `many`. A cost without samples is 0. So is an overhead that less than four fifths of them show.
+/// `many`. A cost without samples is 0, and so is one that less than four fifths of them show.
 [[nodiscard]] OverlapCosts fit_overlap_costs(std::span<const OverlapSample> few,
                                              std::span<const OverlapSample> many);
 
@@ -46,7 +43,8 @@ struct OverlapSample {
 /// the job's layers cannot start sooner than one on an idle GPU, which limits a negative value.
 [[nodiscard]] Nanoseconds job_queueing(const OverlapCosts& costs, const Profile& profile);
 
-enum class ProbedLayers { kSimulated, kRealOnCpu, kRealOnGpu };
+/// A single process on CPUs only waits for its collectives, which slows no layer.
+enum class ProbedLayers { kSimulated, kRealBesideWaits, kRealOnCpu, kRealOnGpu };
 
 [[nodiscard]] constexpr ProbedLayers probed_layers(bool are_real, bool on_gpus) {
   if (!are_real) return ProbedLayers::kSimulated;

@@ -88,12 +88,23 @@ CompressorCosts RankGroupCalibrator::measure(const ChoiceConfig& compressor, Byt
                                     group_.topology(compressor), settings(label, largest, time_ns));
   } else {
     const auto stream_compressor = backend_.make_compressor(spec);
-    // Only running ranks contribute messages, even if one GPU emulates several ranks.
     measured =
         calibrate_compressor(control_, device_, takes_part ? stream_compressor.get() : nullptr,
-                             takes_part ? group_.communicator()->size() : group_.ranks,
+                             group_.ranks,
                              settings(label, largest, time_ns));
   }
+  store_costs(group_, label, measured);
+  return measured;
+}
+
+CompressorCosts RankGroupCalibrator::measure_decoding(const ChoiceConfig& compressor, int ranks,
+                                                      Bytes largest, Nanoseconds time_ns) {
+  const std::string label = label_of(compressor);
+  const auto kernels =
+      backend_.make_compressor(compressor_spec(compressor.id, compressor.options, seed_));
+  CompressorCosts measured =
+      calibrate_compressor(control_, device_, kernels.get(), ranks, settings(label, largest, time_ns),
+                           CompressorParts::kDecompression);
   store_costs(group_, label, measured);
   return measured;
 }

@@ -48,6 +48,9 @@ class RankGroupCalibrator {
   /// Keeps the costs in the group, if there was time for all of them.
   [[nodiscard]] CompressorCosts measure(const ChoiceConfig& compressor, Bytes largest,
                                         Nanoseconds time_ns);
+  /// Replaces the compressor's decompression by that of the gathered messages of `ranks` ranks.
+  [[nodiscard]] CompressorCosts measure_decoding(const ChoiceConfig& compressor, int ranks,
+                                                 Bytes largest, Nanoseconds time_ns);
   [[nodiscard]] MeasuredCosts measure_copies(Bytes largest, Nanoseconds time_ns);
 
  private:

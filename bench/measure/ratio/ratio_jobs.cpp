@@ -41,13 +41,13 @@ RatioJobs::RatioJobs(const std::vector<LoadedWorkload>& workloads, RatioSite sit
     Job& job = jobs_.emplace_back(Job{&loaded, {1, asked}});
     if (const auto known = kept.find(key_of(loaded, site_.ranks)); known != kept.end()) {
       const double slower = known->second.fit.slowed.value_or(SlowedLink{}).factor;
-      const RatioTerms terms = ratio_terms(site_.profile(loaded, false), asked.of_compressed());
+      const RatioTerms terms = ratio_terms(site_.profile(loaded), asked.of_compressed());
       job = {&loaded, known->second, slower * terms.all_reduce_ns / asked.requested, -1};
+      job.is_kept = true;
     } else if (site_.has_clock && asked.by_batch) {
       expect_batch(job);
     } else if (site_.has_clock) {
-      const bool to_slow = needs_slower_link(asked, link_of(job).terms, site_.rule);
-      job.chosen.fit = fit_simulated_layers(asked, site_.profile(loaded, to_slow), site_.rule,
+      job.chosen.fit = fit_simulated_layers(asked, site_.profile(loaded), site_.rule,
                                             site_.ranks_per_host(loaded));
     }
   }
@@ -90,8 +90,21 @@ std::vector<FittedJob> RatioJobs::search(const LoadedWorkload& job) {
   return found;
 }
 
+bool RatioJobs::refit_link(const LoadedWorkload& job, Nanoseconds backward_ns) {
+  const auto own = std::ranges::find_if(jobs_, [&](const Job& one) { return &one.fitted == &job; });
+  const bool may_change = own != jobs_.end() && !own->is_kept && own->chosen.fit.by_batch &&
+                          (site_.link_follows_batch || site_.rule.min_backward_ns > 0);
+  if (!may_change || own->backward_ns == backward_ns) return false;
+  own->backward_ns = backward_ns;
+  own->chosen.fit.slowed.reset();
+  const auto [terms, latency_only] = link_of(*own);
+  if (!fit_link(*own, terms)) own->chosen.fit.slowed = latency_only;
+  own->fitted.ratio = own->chosen.fit;
+  return true;
+}
+
 MinLatencyLink RatioJobs::link_of(const Job& job) const {
-  return with_min_latency(job.chosen.fit, site_.profile(*job.given, false), site_.rule,
+  return with_min_latency(job.chosen.fit, site_.profile(*job.given), site_.rule,
                           site_.ranks_per_host(*job.given));
 }
 
@@ -107,9 +120,9 @@ bool RatioJobs::adapts_link(const Job& job, const RatioTerms& terms) const {
 bool RatioJobs::fit_link(Job& job, const RatioTerms& terms) const {
   RatioFit& fit = job.chosen.fit;
   if (site_.link_follows_batch) {
-    fit.slowed = fit_link_rate(fit, site_.profile(*job.given, true), job.backward_ns, site_.rule);
+    fit.slowed = fit_link_rate(fit, site_.profile(*job.given), job.backward_ns, site_.rule);
   } else if (fit.requested * job.backward_ns > terms.all_reduce_ns) {
-    fit.slowed = slow_link(fit, site_.profile(*job.given, true), job.backward_ns, site_.rule,
+    fit.slowed = slow_link(fit, site_.profile(*job.given), job.backward_ns, site_.rule,
                            site_.ranks_per_host(*job.given));
   }
   return fit.slowed.has_value();

@@ -30,9 +30,8 @@ using KeptFits = std::map<JobKey, KeptFit>;
 /// The ranks that a job runs on.
 struct RatioSite {
   int ranks = 1;
-  /// Returns a job's profile with its first compressor. With `to_slow`, it has the costs to which a
-  /// link with another rate adds its waits.
-  std::function<Profile(const LoadedWorkload&, bool to_slow)> profile;
+  /// Returns a job's profile with its first compressor, and without waits.
+  std::function<Profile(const LoadedWorkload&)> profile;
   /// Without a clock, simulated layers keep their times, and GEMMs get batch 1.
   bool has_clock = true;
   /// Returns a search over the batches of a workload. The workload outlives it.
@@ -60,6 +59,9 @@ class RatioJobs {
   /// Finds the batches of all jobs of this job's model, and returns them. Of the ratios that lead
   /// to one batch at the link's own rate, all but the nearest are skipped.
   std::vector<FittedJob> search(const LoadedWorkload& job);
+  /// Fits the link of a job with real layers to this backward pass, if its search had seen another
+  /// one. The batch stays, and so does a link that was kept. Returns whether the job has changed.
+  bool refit_link(const LoadedWorkload& job, Nanoseconds backward_ns);
 
  private:
   struct Job {
@@ -69,6 +71,7 @@ class RatioJobs {
     double miss = 0;              // the logarithm of the factor between the two ratios
     bool needs_search = false;
     LoadedWorkload fitted{};
+    bool is_kept = false;
   };
 
   [[nodiscard]] MinLatencyLink link_of(const Job& job) const;

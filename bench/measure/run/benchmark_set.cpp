@@ -41,6 +41,7 @@ std::vector<BenchmarkCase> benchmark_cases(const PlannedSet& set, const std::str
     cases[i].range = fmt::format("{}, {}, {}", range, labels[i], label_of(set.asked.compressor));
     cases[i].predicted_ns = strategy.planned.timeline.iteration_ns;
     cases[i].stream = strategy.stream;
+    cases[i].was_verified = strategy.was_verified;
     if (strategy.swept) {
       cases[i].replayer = swept[strategy.swept->setting].replayer.get();
       cases[i].link = swept[strategy.swept->setting].link;
@@ -87,9 +88,6 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
   settings.has_link = config.holds_collectives();
   settings.link = replay.link;
-  // With one process, compute alone is the step of one rank, and so the base of the efficiency.
-  if (run.names_networks() && config.most_running_ranks() == 1)
-    settings.rounds_per_compute_alone = 1;
   return settings;
 }
 

@@ -17,20 +17,18 @@
 
 #include <algorithm>
 #include <functional>
+#include <cmath>
 
 namespace mergewise {
 namespace {
 
-// Scales the layer times so that their backward pass takes `backward_ns`. They were timed in a few
-// successive passes, all of which a single disturbance can slow down. `backward_ns` is more
-// reliable, because its passes are spread over a longer time.
-void scale_to_pass(Replayer::LayerTimes& times, const Profile& profile, Nanoseconds backward_ns) {
-  Nanoseconds before = 0;
-  for (const ProfileTensor& tensor : profile.tensors) before += tensor.backward_ns;
-  if (before <= 0 || backward_ns <= 0) return;
-  times.forward_ns *= backward_ns / before;
-  for (Nanoseconds& time : times.forward_steps_ns) time *= backward_ns / before;
-  for (Nanoseconds& time : times.backward_ns) time *= backward_ns / before;
+// Two model files may have the same name.
+auto batch_key(const Workload& workload) {
+  return std::tuple(workload.name, workload.batch, workload.tensors.size(), workload.backward_ns());
+}
+
+Nanoseconds backward_pass(const Replayer::LayerTimes& times) {
+  return std::ranges::fold_left(times.backward_ns, 0.0, std::plus());
 }
 
 }  // namespace
@@ -38,7 +36,8 @@ void scale_to_pass(Replayer::LayerTimes& times, const Profile& profile, Nanoseco
 void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept) {
   timed_batches_.clear();
   layer_times_.clear();
-  bucket_overheads_.clear();
+  overlaps_.clear();
+  decoded_ranks_.clear();
   calibrate_group();
   const int ranks = testbed_.group().ranks;
   const auto first_set = [this](const LoadedWorkload& job) {
@@ -46,8 +45,8 @@ void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept
                   compressors_of(settings_.config, job).front());
   };
   const RatioSite site{ranks,
-                       [this, first_set](const LoadedWorkload& job, bool to_slow) {
-                         return before_waits(first_set(job), to_slow).profile;
+                       [this, first_set](const LoadedWorkload& job) {
+                         return before_waits(first_set(job)).profile;
                        },
                        from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0,
                        [this](const LoadedWorkload& job) { return batch_search(job); },
@@ -67,22 +66,26 @@ const JobShape& CalibratedCosts::calibrated_shape() const {
   return *std::ranges::find(settings_.shapes, testbed_.group().ranks, &JobShape::ranks);
 }
 
-// One rank communicates nothing, but may compress.
-void CalibratedCosts::calibrate_group() {
-  const RunConfig& config = settings_.config;
-  RankGroup& group = testbed_.group();
+Bytes CalibratedCosts::largest_uncalibrated() const {
   Bytes largest = 0;
   for (const LoadedWorkload& job : settings_.workloads) {
     if (!job.costs.all_reduce) largest = std::max(largest, job.total_bytes());
   }
+  return largest;
+}
+
+// One rank communicates nothing, but may compress.
+void CalibratedCosts::calibrate_group() {
+  const RunConfig& config = settings_.config;
+  RankGroup& group = testbed_.group();
+  const Bytes largest = largest_uncalibrated();
   if (largest == 0) return;
   auto collectives = needed_collectives(settings_, group, largest);
-  if (settings_.names_networks()) collectives.clear();
+  if (config.holds_collectives()) collectives.clear();  // They take the times that we hold them to.
   all_reduce_bytes_ = collectives.empty() ? largest : collectives.front().largest;
   std::vector<ChoiceConfig> compressors = config.compressors;
   std::erase_if(compressors, [&](const ChoiceConfig& choice) {
-    const bool lacks_exchange = settings_.names_networks() && group.topology(choice).hierarchical();
-    return choice.id == "none" || lacks_exchange || !group.refusal(choice).empty();
+    return choice.id == "none" || !group.refusal(choice).empty();
   });
   const Nanoseconds time = budget_.calibration_share(collectives.size() + compressors.size());
   const auto on_ranks = [&](const std::string& what) {
@@ -113,7 +116,20 @@ void CalibratedCosts::calibrate_group() {
     testbed_.announce("calibrating " + on_ranks(label_of(choice)));
     if (calibrator().measure(choice, largest, time).stopped()) throw StoppedBySignal();
     if (!group.compressors.contains(label_of(choice))) throw no_time_for(label_of(choice));
+    decoded_ranks_[label_of(choice)] = group.ranks;
   }
+}
+
+void CalibratedCosts::calibrate_decoding(const CaseSet& set) {
+  const auto decoded = decoded_ranks_.find(label_of(set.compressor));
+  if (decoded == decoded_ranks_.end() || decoded->second == set.ranks()) return;
+  const WireFormat wire(set.spec, size_of(settings_.config.grad_dtype));
+  if (set.spec.bits != 0 || wire.collective() != Collective::kAllGather) return;
+  testbed_.announce(set.title_with_ranks() + ": calibrating the decompression");
+  const CompressorCosts measured = calibrator().measure_decoding(
+      set.compressor, set.ranks(), largest_uncalibrated(), budget_.calibration_share());
+  if (measured.stopped()) throw StoppedBySignal();
+  decoded->second = set.ranks();
 }
 
 BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
@@ -144,34 +160,22 @@ BatchSearch CalibratedCosts::batch_search(const LoadedWorkload& job) {
     testbed_.announce(fmt::format("{}: timing batch {}", probe.workload.name, batch));
     const Replay replay = testbed_.make_replay({&probe, calibrated_shape()});
     if (replay.replayer) replay.replayer->set_ranges({});
-    const auto& times = time_layers(probe.workload, replay.replayer.get()).backward_ns;
-    return from_rank0(control, std::ranges::fold_left(times, 0.0, std::plus()));
+    return from_rank0(control, backward_pass(time_layers(probe.workload, replay.replayer.get())));
   };
   return {backward, largest};
 }
 
-// An emulated link takes the longer of its own time and the machine's. Where the machine set the
-// calibrated costs, a lower rate adds to the nominal ones instead. So does a rate that follows the
-// batch, since a higher one would multiply the calibration's error.
-SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
+SetCosts CalibratedCosts::before_waits(const CaseSet& set) {
   Workload layers = set.job->workload;
   if (const auto timed = layer_times_.find(set.job); timed != layer_times_.end()) {
     use_measured_times(layers, timed->second);
     layers.measured_on_cpu = !settings_.on_gpus();
   }
   const RankGroup& group = testbed_.group();
-  CollectiveCosts collectives = group.costs;
-  if (set.shape.held && to_slow && collectives.all_reduce) {
-    const CollectiveCosts& nominal = set.shape.held->costs;
-    const Bytes bytes = set.job->total_bytes();
-    if (settings_.link_follows_batch() || collectives.all_reduce->planning()(bytes) >
-                                              1.05 * nominal.all_reduce.value().planning()(bytes))
-      collectives = nominal;
-  }
-  SetCosts costs = costs_of(settings_, set, layers, collectives, group.compressors);
+  SetCosts costs = costs_of(settings_, set, layers, group.costs, group.compressors);
   if (set.job->costs.all_reduce) return costs;
   costs.calibrations = group.calibrations;
-  if (settings_.names_networks()) return costs;
+  if (settings_.config.holds_collectives()) return costs;
   costs.profile.has_idle_costs = settings_.real_compute;
   if (all_reduce_bytes_ < set.job->total_bytes())
     costs.profile.all_reduce_measured_bytes = all_reduce_bytes_;
@@ -179,7 +183,7 @@ SetCosts CalibratedCosts::before_waits(const CaseSet& set, bool to_slow) {
 }
 
 SetCosts CalibratedCosts::known(const CaseSet& set) {
-  SetCosts costs = before_waits(set, set.job->ratio && changes_link_rate(*set.job->ratio));
+  SetCosts costs = before_waits(set);
   add_waits(costs.profile, set, testbed_.ranks_per_sender(set));
   return costs;
 }
@@ -188,11 +192,6 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   const RunConfig& config = settings_.config;
   const LoadedWorkload& job = *set.job;
   Replayer* const replayer = replay.replayer.get();
-  const bool times_layers = settings_.real_compute && !layer_times_.contains(&job);
-  if (times_layers) {
-    if (replayer != nullptr) replayer->set_phase(range_of(config, set) + ", layer times");
-    layer_times_[&job] = time_layers(job.workload, replayer);
-  }
   SetCosts costs = known(set);
   Profile& profile = costs.profile;
   if (replayer != nullptr) replayer->set_forward_time(profile.forward_ns);
@@ -212,25 +211,45 @@ SetCosts CalibratedCosts::measure(const CaseSet& set, const Replay& replay) {
   profile.bucket_overhead_ns = overlap.bucket_overhead_ns;
   if (settings_.real_compute && settings_.on_gpus())
     profile.queueing_ns = job_queueing(overlap, profile);
-  if (times_layers) {
-    // These passes span a longer time than the layers' own, so a short disturbance affects them
-    // less.
-    scale_to_pass(layer_times_[&job], profile, overlap.backward_ns);
-    Profile scaled = known(set).profile;
-    profile.forward_ns = scaled.forward_ns;
-    profile.tensors = std::move(scaled.tensors);
-  }
   return costs;
 }
 
 const Replayer::LayerTimes& CalibratedCosts::time_layers(const Workload& workload,
                                                          Replayer* replayer) {
-  // Two model files may have the same name.
-  const std::tuple key(workload.name, workload.batch, workload.tensors.size(),
-                       workload.backward_ns());
+  const auto key = batch_key(workload);
   if (!timed_batches_.contains(key))
     timed_batches_.emplace(key, measure_layers(testbed_.control, replayer));
   return timed_batches_.at(key);
+}
+
+// A disturbance only adds time, so a step that is too long gets a second try.
+bool CalibratedCosts::matches_compute_alone(const Replayer::LayerTimes& times, Replayer* replayer) {
+  constexpr double kTolerance = 0.1;
+  Lockstep ranks(testbed_.control, replayer, {}, stop_requested);
+  PreparedPlan alone = replayer != nullptr ? replayer->prepare_compute_alone() : PreparedPlan();
+  const Nanoseconds expected =
+      settings_.config.accumulation * (times.forward_ns + backward_pass(times));
+  const auto excess = [&] { return ranks.run_block(alone, 1).front() * ranks.balance() / expected - 1; };
+  double off = excess();
+  if (off > kTolerance) off = std::min(off, excess());
+  if (ranks.interrupted()) throw StoppedBySignal();
+  return std::abs(off) <= kTolerance;
+}
+
+// The layers may have been timed minutes ago in a search for batches, or beside another program.
+bool CalibratedCosts::time_layers_once(const CaseSet& set, const Replay& replay) {
+  const LoadedWorkload& job = *set.job;
+  if (!settings_.real_compute || layer_times_.contains(&job)) return false;
+  Replayer* const replayer = replay.replayer.get();
+  if (replayer != nullptr) replayer->set_phase(range_of(settings_.config, set) + ", layer times");
+  Replayer::LayerTimes& times = layer_times_[&job] = time_layers(job.workload, replayer);
+  const bool has_clock = from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0;
+  if (!has_clock) return false;
+  if (!matches_compute_alone(times, replayer)) {
+    timed_batches_.erase(batch_key(job.workload));
+    times = time_layers(job.workload, replayer);
+  }
+  return ratio_jobs().refit_link(job, backward_pass(times));
 }
 
 CostModel CalibratedCosts::measure_copies(Bytes largest) {
@@ -245,11 +264,11 @@ CostModel CalibratedCosts::measure_copies(Bytes largest) {
 
 OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profile,
                                               Replayer* replayer) {
-  const std::string compressor = label_of(set.compressor);
-  if (bucket_overheads_.contains(compressor))
-    return {.bucket_overhead_ns = bucket_overheads_[compressor]};
-  testbed_.announce(set.title_with_ranks() + ": calibrating the cost of overlap");
   const bool real = settings_.real_compute;
+  const std::tuple key(real ? set.job : nullptr, real ? set.shape.network() : NetworkName(),
+                       label_of(set.compressor));
+  if (overlaps_.contains(key)) return overlaps_.at(key);
+  testbed_.announce(set.title_with_ranks() + ": calibrating the cost of overlap");
   profile.bucket_overhead_ns = 0;
   Replay probe_replay;
   if (!real) {
@@ -269,12 +288,14 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   Lockstep ranks(testbed_.control, replayer, {.finish_by = now() + static_cast<Stamp>(time)},
                  stop_requested);
   const OverlapRounds rounds = real ? overlap_rounds(settings_.config) : OverlapRounds();
+  const bool only_waits = real && !settings_.on_gpus() && set.shape.running_ranks == 1;
+  const ProbedLayers layers =
+      only_waits ? ProbedLayers::kRealBesideWaits : probed_layers(real, settings_.on_gpus());
   const OverlapCosts costs = measure_overlap_costs(ranks, TimeModel(profile),
-                                                   probed_layers(real, settings_.on_gpus()), rounds)
+                                                   layers, rounds)
                                  .value_or(OverlapCosts{});
   if (ranks.interrupted()) throw StoppedBySignal();
-  if (!real) bucket_overheads_[compressor] = costs.bucket_overhead_ns;
-  return costs;
+  return overlaps_[key] = costs;
 }
 
 RankGroupCalibrator CalibratedCosts::calibrator(QuickCalibration setting) {

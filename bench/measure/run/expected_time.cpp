@@ -38,8 +38,7 @@ Nanoseconds real_layers_need(const RunConfig& config, const CaseSet& set, Nanose
   const int overlap_steps =
       kOverlapPlans * (is_long ? rounds.of_long_steps : 1 + rounds.of_short_steps);
   const bool communicates = set.ranks() > 1;
-  const int steps_alone =
-      1 + (std::min(StoppingRule().min_iterations, config.iterations.max) + 1) / 2;
+  const int steps_alone = 1 + std::min(StoppingRule().min_iterations, config.iterations.max);
   return ((is_long ? 3 : 6) + config.accumulation * steps_alone) * passes_ns +
          (communicates ? overlap_steps * last_backward_time(config, passes_ns, step_ns) : 0);
 }

@@ -43,11 +43,17 @@ GradientMemory two_round_memory(const GradientSizes& sizes, bool hierarchical) {
                     kSlack * (sizes.message + sizes.bucket * std::max(slices, sizes.message)));
 }
 
-GradientMemory message_memory(const GradientSizes& sizes, const CompressorSpec& spec, int ranks,
+struct Senders {
+  int running = 1;
+  int decoded = 1;  // with those that the running ones stand for
+};
+
+GradientMemory message_memory(const GradientSizes& sizes, const CompressorSpec& spec, Senders ranks,
                               bool gpu) {
   const auto format = make_host_compressor(spec);
   const double state = static_cast<double>(format->state_floats()) * sizes.floats;
-  const double received = format->summed_as() ? 0 : ranks * sizes.message;
+  const double each = format->summed_as() ? 0 : sizes.message;
+  const double received = ranks.decoded * each;
   // The scratch memory is proportional to the bucket.
   constexpr std::size_t kSample = std::size_t{1} << 20U;
   double scratch = static_cast<double>(format->scratch_bytes(BucketLayout(0, {kSample}))) /
@@ -56,7 +62,7 @@ GradientMemory message_memory(const GradientSizes& sizes, const CompressorSpec& 
   // A GPU's top-k has room for half of the elements and their indices.
   if (gpu && (spec.id == "topk" || spec.id == "dgc")) scratch += sizes.floats;
   // The verification repeats a bucket's work in the CPU's memory.
-  const double reference = gpu ? 0 : sizes.floats + state + sizes.message + received;
+  const double reference = gpu ? 0 : sizes.floats + state + sizes.message + ranks.running * each;
   return with_means(
       sizes, state + scratch + sizes.message + sizes.calibrated * std::max(received, sizes.message),
       state + kSlack * (sizes.message + received) + sizes.bucket * (scratch + reference));
@@ -147,7 +153,8 @@ GradientMemory one_setting_memory(const RunSettings& settings, const CaseSet& se
   for (const Bytes bytes : calibration_sizes(total))
     sizes.calibrated += static_cast<double>(bytes) / sizes.dense;
   const bool gpu = settings.on_gpus();
-  if (wire.spec().bits == 0) return message_memory(sizes, wire.spec(), ranks, gpu);
+  const int decoded = set.simulated_cost ? ranks : set.ranks();
+  if (wire.spec().bits == 0) return message_memory(sizes, wire.spec(), {ranks, decoded}, gpu);
   // More than eight GPUs are on several hosts as a rule.
   return two_round_memory(sizes, wire.spec().topology == "hierarchical" ||
                                      (wire.spec().topology != "flat" && gpu && ranks > 8));

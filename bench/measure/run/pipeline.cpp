@@ -12,9 +12,18 @@
 #include "kernels/compute/ceilings.hpp"
 
 #include <nlohmann/json.hpp>
+#include "bench/measure/run/verified_plans.hpp"
 
 namespace mergewise {
 namespace {
+
+// A real link drifts with the machine, and a ratio's link is fitted to it. The model must know how
+// long the collectives take, which it does not with a user's costs or with other settings of NCCL.
+bool corrects_speed(const RunSettings& settings, const LoadedWorkload& job) {
+  const bool has_given_costs = job.costs.all_reduce && job.stored.empty();
+  return settings.real_compute && settings.config.holds_collectives() && !job.ratio &&
+         !has_given_costs && settings.config.nccl_sweep.empty();
+}
 
 // Adds what only the result needs. The other ranks wait tens of milliseconds for each case.
 void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& writer,
@@ -29,7 +38,12 @@ void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& write
                        so_far.environment->at("gpu").at("memory_bytes"));
   }
   if (testbed.has_clock()) find_other_plans(set);
+  const bool is_corrected = testbed.has_clock() && corrects_speed(testbed.settings, job);
   for (PlannedStrategy& strategy : set.strategies) {
+    if (is_corrected) {
+      strategy.steps_by_speed = speed_response(
+          on_stream(as_replayed(set.costs.profile), strategy.stream), strategy.planned.plan);
+    }
     strategy.error = compression_error(set.asked.spec, strategy.planned.plan,
                                        set.costs.profile.tensors, set.costs.profile.grad_dtype);
   }
@@ -42,7 +56,7 @@ void keep_environment(const Testbed& testbed, ResultWriter* writer) {
 }
 
 void measure_set(const CaseSet& set, Testbed& testbed, SetPreparer& preparer, Budget& budget,
-                 ResultWriter* writer, const PipelineOptions& options) {
+                 VerifiedPlans& verified, ResultWriter* writer, const PipelineOptions& options) {
   const Replay replay = preparer.load(set);
   const SetCosts measured = preparer.measure_costs(set, replay);
   budget.prepared();
@@ -52,6 +66,7 @@ void measure_set(const CaseSet& set, Testbed& testbed, SetPreparer& preparer, Bu
   if (options.choose) options.choose(planned, testbed.has_clock());
   if (writer) annotate(planned, testbed, *writer, options.training_fits);
   const std::vector<Replay> swept = testbed.add_swept_cases(planned, replay);
+  verified.mark(planned);
 
   const SetRecords records{testbed.settings, planned, testbed.site_of(set, measured.profile)};
   keep_environment(testbed, writer);
@@ -60,6 +75,7 @@ void measure_set(const CaseSet& set, Testbed& testbed, SetPreparer& preparer, Bu
       benchmark_set(testbed, planned, replay, swept, budget, [&](const BenchmarkResult& so_far) {
         if (writer) writer->update_set(records, so_far);
       });
+  verified.add(planned, samples.benchmark);
   budget.finish_set(planned, samples.benchmark);
   keep_environment(testbed, writer);
   if (writer) writer->finish_set(records, samples);
@@ -128,6 +144,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
   std::vector<CaseSet> sets = list_sets(testbed.settings, options.finished);
   Budget budget(config, guess_needs(config, sets));
   SetPreparer preparer(testbed, budget);
+  VerifiedPlans verified;
   testbed.check_memory();
   const auto starts = [&](bool new_ranks) {
     return from_rank0(testbed.control, int{budget.start_set(new_ranks)}) != 0;
@@ -156,7 +173,7 @@ BudgetShortfall measure_sets(Testbed& testbed, ResultWriter* writer,
       if (!starts(false)) break;
     }
     if (preparer.can_run(*set)) {
-      measure_set(*set, testbed, preparer, budget, writer, options);
+      measure_set(*set, testbed, preparer, budget, verified, writer, options);
     } else {
       record_unmeasured(*set, testbed, preparer, writer);
       budget.finish_set({}, {});

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include "bench/plan/speed_response.hpp"
 
 namespace mergewise {
 
@@ -32,6 +33,8 @@ struct PlannedStrategy {
   std::optional<OtherPlan> other_plan{};
   std::optional<SweptCase> swept{};
   CommunicationStream stream = CommunicationStream::kCommon;
+  bool was_verified = false;                   ///< in an earlier set
+  std::vector<SpeedPoint> steps_by_speed{};  ///< on rank 0, if its samples are to be corrected
 
   [[nodiscard]] CaseChoice choice() const {
     return {.strategy = strategy,

@@ -5,7 +5,6 @@
 #include "bench/cost/fit.hpp"
 #include "bench/cost/slowed_costs.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/strategies/given_plan.hpp"
 #include "bench/strategies/registry.hpp"
@@ -50,17 +49,6 @@ Profile at_interval_end(const PlannedSet& set, Nanoseconds CalibrationPoint::* e
   return profile;
 }
 
-// A busy machine adds to every calibrated point, which no confidence interval shows. An idle one
-// would measure the link's own costs.
-Profile on_nominal_link(Profile profile, const CollectiveCosts& nominal) {
-  profile.queueing_ns = std::max(profile.queueing_ns, 0.0);
-  if (profile.all_reduce) profile.all_reduce = nominal.all_reduce;
-  if (profile.all_gather) profile.all_gather = nominal.all_gather;
-  if (profile.reduce_scatter) profile.reduce_scatter = nominal.reduce_scatter;
-  if (profile.all_to_all) profile.all_to_all = nominal.all_to_all;
-  return profile;
-}
-
 // Of several other plans, the one whose prediction is furthest from the strategy's own is kept.
 void keep_if_furthest(PlannedStrategy& strategy, OtherPlan other) {
   const Nanoseconds own = strategy.planned.timeline.iteration_ns;
@@ -89,14 +77,10 @@ void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
 }  // namespace
 
 void find_other_plans(PlannedSet& set) {
-  // A named network's costs are exact, and a slowed emulated link has a rate that we chose.
-  const JobShape& shape = set.asked.shape;
-  if (set.costs.calibrations.empty() || shape.has_named_network() ||
-      (shape.held && set.asked.waits()))
-    return;
+  // A modeled network's costs are exact.
+  if (set.costs.calibrations.empty() || set.asked.shape.held) return;
   plan_again(set, at_interval_end(set, &CalibrationPoint::low_ns), "low");
   plan_again(set, at_interval_end(set, &CalibrationPoint::high_ns), "high");
-  if (shape.held) plan_again(set, on_nominal_link(set.costs.profile, shape.held->costs), "link");
 }
 
 }  // namespace mergewise

@@ -21,6 +21,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include "bench/result/one_speed.hpp"
+#include <ranges>
 
 namespace mergewise {
 namespace {
@@ -93,14 +95,47 @@ void set_flags(CaseRecord& record, bool cut_short) {
         std::minmax(*record.predicted.step_ns, record.planned.other_plan->predicted_ns);
     if (longer >= shorter * (1 + kMinDifference)) record.outcome.flags.add(Flag::kPlanSensitive);
   }
-  if (drifts(split_rounds(record.timed.samples_ns, record.timed.block, record.timed.rounds)))
-    record.outcome.flags.add(Flag::kDrift);
   if (!record.timed.summary) return;
-  if (record.timed.summary->count < kFewSamples) record.outcome.flags.add(Flag::kFewSamples);
   if (record.timed.link &&
       record.timed.link->overrun_ns > kMachineBound * record.timed.summary->median) {
     record.outcome.flags.add(Flag::kMachineBound);
   }
+}
+
+// Five corrected samples vary less than ten raw ones.
+void flag_samples(CaseRecord& record) {
+  const Timing& timed = record.timed;
+  const auto& samples = timed.corrected ? timed.corrected->samples_ns : timed.samples_ns;
+  if (drifts(split_rounds(samples, timed.block, timed.rounds))) record.outcome.flags.add(Flag::kDrift);
+  const std::size_t enough = timed.corrected ? kMinSamplesForInterval : kFewSamples;
+  if (!samples.empty() && samples.size() < enough) record.outcome.flags.add(Flag::kFewSamples);
+}
+
+// Returns the last backward pass of compute alone in the rounds. A graph does not tell when that
+// begins, so it gets its share of the profile's times.
+std::optional<Nanoseconds> timed_backward(const Profile& profile, const RatioTerms& terms,
+                                          const BenchmarkResult& benchmark) {
+  std::vector<Nanoseconds> passes;
+  for (const auto [step, forward] :
+       std::views::zip(benchmark.compute_alone_rounds_ns, benchmark.compute_alone_forward_ns))
+    passes.push_back(step - forward);
+  if (!passes.empty()) return median(passes);
+  if (benchmark.compute_alone_rounds_ns.empty() || terms.backward_ns <= 0) return std::nullopt;
+  return median(benchmark.compute_alone_rounds_ns) / profile.accumulation * terms.backward_ns /
+         (profile.forward_ns + terms.backward_ns);
+}
+
+// Returns how long a case with one bucket took for the message that the ratio counts.
+std::optional<Nanoseconds> timed_message(const CaseSet& set, std::span<const CaseRecord> records) {
+  const bool of_compressed = set.job->ratio && set.job->ratio->of_compressed();
+  if (set.compressor.id != "none" && !of_compressed) return std::nullopt;
+  for (const CaseRecord& record : records) {
+    const MergePlan& plan = record.planned.plan;
+    const bool is_one_message = plan.groups.size() == 1 && !is_before_forward(plan.groups[0]);
+    if (is_one_message && record.recorded.breakdown && !is_swept(record))
+      return record.recorded.breakdown->busy_ns;
+  }
+  return std::nullopt;
 }
 
 // What a rank sends in a step. Only the hierarchical exchange of int8 and int4 has the last two.
@@ -229,6 +264,7 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
   if (costs.too_large_to_train) record.outcome.flags.add(Flag::kTooLargeToTrain);
   record.set_plan(strategy.planned.plan);
   record.predicted.set_timeline(strategy.planned.timeline);
+  record.predicted.steps_by_speed = strategy.steps_by_speed;
   if (strategy.swept) {
     set_swept(record, *strategy.swept);
   } else if (sweeps(of.set)) {
@@ -269,6 +305,7 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
     record.planned.sent_bytes = uncompressed_bytes_sent(of, record.planned.plan);
   record.timed.warmup_ns = measured.warmup_ns;
   record.timed.samples_ns = measured.samples_ns;
+  record.timed.forward_samples_ns = measured.forward_ns;
   record.timed.rounds = measured.rounds;
   record.timed.stopped = measured.stopped;
   record.timed.block = static_cast<std::size_t>(config.iterations.block);
@@ -281,6 +318,7 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
   if (record.set.compute && !benchmark.unpaced_compute_ns.empty())
     record.set.compute->unpaced_ns = median(benchmark.unpaced_compute_ns);
   record.timed.compute_alone_rounds_ns = benchmark.compute_alone_rounds_ns;
+  record.timed.compute_alone_forward_ns = benchmark.compute_alone_forward_ns;
 
   record.recorded.breakdown = measured.breakdown;
   // Cases with the same plan share one recording.
@@ -350,19 +388,26 @@ std::vector<CaseRecord> SetRecords::cases(const BenchmarkResult& benchmark,
   std::vector<CaseRecord> records;
   for (std::size_t i = 0; i < set.strategies.size(); ++i)
     records.push_back(make_record(*this, i, benchmark, clocks.empty() ? GpuClocks() : clocks[i]));
+  correct_to_one_speed({records});  // The result then corrects all its sets together.
+  for (CaseRecord& record : records) flag_samples(record);
   add_slow_hosts(records, site, benchmark);
   for (const SkippedStrategy& left_out : set.left_out)
     records.push_back(skipped_record(*this, left_out));
   if (is_skipped(set.asked.job->ratio) || why_untimed(site.flags) || sends_nothing(site.flags))
     return records;
   const auto& fit = set.asked.job->ratio;
-  const RatioTerms terms = ratio_terms(set.costs.profile, fit && fit->of_compressed());
+  RatioTerms terms = ratio_terms(set.costs.profile, fit && fit->of_compressed());
+  const std::optional<Nanoseconds> backward = timed_backward(set.costs.profile, terms, benchmark);
+  terms.backward_ns = backward.value_or(terms.backward_ns);
   const bool is_compute = sending_is_compute(*this);
   for (CaseRecord& record : records) {
     record.set.set_ratio(terms);
     if (is_compute) record.outcome.flags.add(Flag::kSendingIsCompute);
   }
   check_stored_costs(*this, records);
+  if (const auto message = timed_message(set.asked, records); backward > 0 && message > 0) {
+    for (CaseRecord& record : records) record.set.comm_ratio = *message / *backward;
+  }
   return records;
 }
 

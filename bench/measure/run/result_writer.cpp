@@ -14,6 +14,7 @@
 #include <chrono>
 #include <optional>
 #include <utility>
+#include "bench/result/one_speed.hpp"
 
 namespace mergewise {
 
@@ -21,7 +22,9 @@ ResultWriter::ResultWriter(std::filesystem::path directory, Result base)
     : directory_(std::move(directory)), result_(std::move(base)) {}
 
 void ResultWriter::decide() {
-  if (!has_verdict_) result_.verdict = decide_verdict(result_.cases);
+  if (has_verdict_) return;
+  correct_to_one_speed({result_.cases});
+  result_.verdict = decide_verdict(result_.cases);
   has_verdict_ = true;
 }
 
@@ -33,13 +36,9 @@ void ResultWriter::write() {
   failure_.clear();
   current_ = false;
   has_unsaved_sets_ = false;
-  std::optional<StrategyVerdict> finished_verdict;
   try {
-    if (!partial_.empty()) {
-      finished_verdict = std::exchange(result_.verdict, decide_verdict(result_.cases));
-    } else {
-      decide();
-    }
+    if (!partial_.empty()) has_verdict_ = false;
+    decide();
     directory_.save(result_);
     current_ = directory_.saved();
     if (current_ && advisor_.save_files) advice_files_ = advisor_.save_files(result_, directory_);
@@ -51,7 +50,7 @@ void ResultWriter::write() {
     failure_ = error.what();
   }
   result_.cases.resize(finished);
-  if (finished_verdict) result_.verdict = std::move(*finished_verdict);
+  if (!partial_.empty()) has_verdict_ = false;
 }
 
 // Every rank waits while rank 0 writes. A short write is repeated sooner, since few would notice

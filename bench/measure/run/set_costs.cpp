@@ -14,8 +14,8 @@ SetCosts costs_of(const RunSettings& settings, const CaseSet& set, const Workloa
                   const std::map<std::string, CompressorCost>& compressors) {
   const LoadedWorkload& job = *set.job;
   const bool own = job.costs.all_reduce.has_value();
-  const CollectiveCosts& of_network =
-      set.shape.has_named_network() ? set.shape.held.value().costs : collectives;
+  const bool is_held = set.shape.held && set.ranks() > 1;
+  const CollectiveCosts& of_network = is_held ? set.shape.held->costs : collectives;
   Profile profile = make_profile(layers, set.ranks(),
                                  own && !set.shape.has_named_network() ? job.costs : of_network);
   profile.accumulation = settings.config.accumulation;

@@ -19,7 +19,7 @@ struct SetCosts {
   bool too_large_to_train = false;
 };
 
-/// `layers` has the job's layer times. The job's own costs, those of its named network and those
+/// `layers` has the job's layer times. The job's own costs, those of its modeled network and those
 /// of a repeated result take the place of `collectives` and of `compressors`, which is by label.
 [[nodiscard]] SetCosts costs_of(const RunSettings& settings, const CaseSet& set,
                                 const Workload& layers, const CollectiveCosts& collectives,

@@ -38,6 +38,13 @@ bool SetPreparer::can_run(const CaseSet& set) {
 Replay SetPreparer::load(const CaseSet& set) {
   if (set.job->ratio) check_budget(testbed_.settings.config, set.job->workload);
   testbed_.announce(set.title_with_ranks() + ": preparing");
+  costs_.calibrate_decoding(set);
+  Replay replay = testbed_.make_replay(set);
+  const bool has_other_link = costs_.time_layers_once(set, replay);
+  if (!has_other_link) return replay;
+  // A replayer must not outlive its compute, which an assignment would replace first.
+  replay.replayer.reset();
+  replay = {};
   return testbed_.make_replay(set);
 }
 

@@ -30,8 +30,9 @@ class SetPreparer {
 
   /// Returns false if the set's ratio is out of reach, or if its compressor cannot send.
   [[nodiscard]] bool can_run(const CaseSet& set);
-  /// Builds the set's replay, which gives an emulated link the set's rate. The memory was checked
-  /// for one replay at a time.
+  /// Builds the set's replay, which gives an emulated link the set's rate. A job's first set also
+  /// times its real layers, and may fit its link to them again. The memory was checked for one
+  /// replay at a time.
   [[nodiscard]] Replay load(const CaseSet& set);
   /// Measures the costs that depend on the set, with its replay.
   [[nodiscard]] SetCosts measure_costs(const CaseSet& set, const Replay& replay) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/stored_costs.hpp"
 
-#include "bench/loaders/workload_profile.hpp"
 #include "bench/result/missed_costs.hpp"
 
 #include <algorithm>
@@ -36,14 +35,6 @@ std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const Case
   const CaseSet& set = of.set.asked;
   const bool of_compressed = set.job->ratio && set.job->ratio->of_compressed();
   const bool sends_that_message = set.compressor.id == "none" || of_compressed;
-  if (const auto& emulated = records.front().timed.link; emulated && !sends_that_message) {
-    Profile nominal = of.set.costs.profile;
-    const RunConfig::Link link{.a_us = emulated->a_us, .gbps = emulated->gbps};
-    nominal.all_reduce = nominal_costs(link, emulated->ranks).all_reduce;
-    const Nanoseconds stored = ratio_terms(of.set.costs.profile).all_reduce_ns;
-    const Nanoseconds actual = ratio_terms(nominal).all_reduce_ns;
-    return is_same(stored, actual) ? 1 : actual / stored;
-  }
   const CaseRecord* const measured = with_fewest_buckets(records);
   if (measured == nullptr) return 1;
   const Nanoseconds stored = measured->predicted.parts.busy_ns;
@@ -56,13 +47,14 @@ std::optional<double> factor_of_ratio(const SetRecords& of, std::span<const Case
 
 void check_stored_costs(const SetRecords& of, std::span<CaseRecord> records) {
   if (!of.set.costs.calibrations.empty() || records.empty()) return;
-  // The times of a named network hold by definition, unless a case is machine_bound.
-  const bool is_named = of.settings.names_networks();
+  // A modeled network's own times hold by definition, unless a case is machine_bound.
+  const CaseSet& set = of.set.asked;
+  const bool is_exact = of.settings.names_networks() || (set.shape.held && !set.job->costs.all_reduce);
   const bool has_ratio = records.front().set.comm_ratio.has_value();
-  std::optional<double> factor = is_named ? std::optional(1.0) : std::nullopt;
-  if (has_ratio && !is_named) factor = factor_of_ratio(of, records);
+  std::optional<double> factor = is_exact ? std::optional(1.0) : std::nullopt;
+  if (has_ratio && !is_exact) factor = factor_of_ratio(of, records);
   for (CaseRecord& record : records) {
-    if (!is_named && missed_link_cost(record)) record.outcome.flags.add(Flag::kOtherLinkCosts);
+    if (!is_exact && missed_link_cost(record)) record.outcome.flags.add(Flag::kOtherLinkCosts);
     if (missed_compressor_cost(record, of.set.costs.profile, of.settings.copies_buckets))
       record.outcome.flags.add(Flag::kOtherCompressorCosts);
     if (factor == 1) continue;

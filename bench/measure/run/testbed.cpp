@@ -192,7 +192,7 @@ Replay Testbed::replay_over(const CaseSet& set, std::shared_ptr<Compute> compute
       backend.make_bucket_hook(control),
       make_iteration(job.workload, !settings.real_compute, settings.config.accumulation),
       Compression{replay.stream_compressor.get(), job.vectors(), replay.block_compressor.get(),
-                  group().topology(set.compressor), std::move(kernels)},
+                  group().topology(set.compressor), std::move(kernels), set.ranks()},
       job.workload.grad_dtype);
   replay.replayer->set_host(make_host(backend, job.workload, settings.config.compute));
   if (set.streams.needs_high_priority_stream())

@@ -36,6 +36,8 @@ struct Compression {
   BlockCompressor* blocks = nullptr;  ///< for int8 and int4
   Topology topology{};                ///< of `blocks`
   std::optional<SimulatedKernels> simulated{};
+  /// The ranks of the job. If fewer run, timed steps decode copies of a message for the others.
+  int job_ranks = 1;
 };
 
 /// One bucket's message. It must not be moved while streams use it.
@@ -66,6 +68,7 @@ struct PlanMessages {
   bool skips_kernels = false;  ///< The current block only sends, with the latest sizes.
   bool needs_sizes =
       false;  ///< They depend on the gradients, and only test values were compressed.
+  bool is_verification = false;  ///< The current block decodes only the running ranks' messages.
 };
 
 /// All plans share the buffers, so only one may run at a time. Only one thread may use this object.
@@ -94,6 +97,12 @@ class BucketCompressor {
   virtual void communicate(PlanMessages& plan, std::size_t bucket, Stage stage,
                            Stream& communication) = 0;
   virtual void decompress(PlanMessages& plan, std::size_t bucket, Stream& compute) = 0;
+  /// Returns whether the plan's next timed block needs fill_absent_ranks() first.
+  [[nodiscard]] virtual bool lacks_absent_ranks(const PlanMessages& /*plan*/) const {
+    return false;
+  }
+  /// Enqueues copies of each bucket's latest message, for the job's ranks that do not run.
+  virtual void fill_absent_ranks(PlanMessages& /*plan*/, Stream& /*compute*/) {}
   /// Call this after all buckets of an iteration are enqueued.
   void end_iteration() { ++iteration_; }
   /// Adds what the block sent to the plan's totals. The streams must be idle.

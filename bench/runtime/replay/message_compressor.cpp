@@ -23,11 +23,15 @@ MessageCompressor::MessageCompressor(Device& device, Communicator& communicator,
       communicator_(communicator),
       compression_(std::move(compression)),
       offsets_(offsets),
-      dtype_(dtype) {
+      dtype_(dtype),
+      received_ranks_(static_cast<std::size_t>(communicator.size())) {
   MERGEWISE_CHECK(compression_.compressor != nullptr, "there is a compressor");
   MERGEWISE_CHECK(
       compression_.vectors.empty() || compression_.vectors.size() + 1 == offsets_.size(),
       "of each tensor it is known whether it has one dimension");
+  // A sum is one message for any number of ranks, and simulated kernels have the job's times.
+  if (!format().summed_as() && !compression_.simulated)
+    received_ranks_ = std::max(received_ranks_, static_cast<std::size_t>(compression_.job_ranks));
   const std::size_t floats = format().state_floats() * offsets_.back();
   state_ = device.allocate(static_cast<Bytes>(floats * sizeof(float)));
 }
@@ -44,7 +48,7 @@ std::span<const Stage> MessageCompressor::stages() const {
 std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
                                                          std::span<const std::size_t> places) {
   auto result = std::make_unique<PlanMessages>();
-  const auto ranks = static_cast<std::size_t>(communicator_.size());
+  filled_for_ = nullptr;
   std::size_t messages = 0;
   std::size_t received = 0;
   std::size_t scratch = 0;
@@ -74,7 +78,7 @@ std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
       message.buffers.stride = parts * padded_to(last_part, communicator_.alignment());
     }
     messages += aligned(std::max<std::size_t>(message.bytes, message.buffers.stride));
-    received += aligned(ranks * message.buffers.stride);
+    received += aligned(received_ranks_ * message.buffers.stride);
     scratch = std::max<std::size_t>(scratch, format().scratch_bytes(layout));
     largest = std::max<std::size_t>(largest, layout.elements());
     result->buckets.push_back(std::move(message));
@@ -85,7 +89,7 @@ std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
   if (dtype_ != DType::kFloat32) grow(device_, wide_, largest * sizeof(float));
   if (format().has_variable_size()) {
     result->needs_sizes = true;
-    grow(device_, received_bytes_, plan.groups.size() * ranks * sizeof(std::uint64_t));
+    grow(device_, received_bytes_, plan.groups.size() * received_ranks_ * sizeof(std::uint64_t));
   }
   return result;
 }
@@ -93,7 +97,8 @@ std::unique_ptr<PlanMessages> MessageCompressor::prepare(const MergePlan& plan,
 void MessageCompressor::begin_block(PlanMessages& plan, int iterations, const std::byte* gradients,
                                     std::byte* means) {
   const std::size_t floats = format().state_floats();
-  const auto ranks = static_cast<std::size_t>(communicator_.size());
+  const std::size_t ranks = decoded_ranks(plan);
+  if (plan.is_verification) filled_for_ = nullptr;
   for (std::size_t i = 0; i < plan.buckets.size(); ++i) {
     BucketMessage& bucket = plan.buckets[i];
     MessageBuffers& buffers = bucket.buffers;
@@ -132,6 +137,49 @@ std::size_t MessageCompressor::part_begin(const BucketMessage& message, std::siz
 CompressStep MessageCompressor::step() const {
   return {iteration(), static_cast<std::uint16_t>(communicator_.rank()),
           static_cast<std::uint32_t>(communicator_.size())};
+}
+
+std::size_t MessageCompressor::decoded_ranks(const PlanMessages& plan) const {
+  return plan.is_verification ? static_cast<std::size_t>(communicator_.size()) : received_ranks_;
+}
+
+// A compressor's messages shrink during its warm-up.
+bool MessageCompressor::lacks_absent_ranks(const PlanMessages& plan) const {
+  const bool have_shrunk = filled_in_ < spec().warm_up && iteration() > filled_in_ + 1;
+  const bool is_outdated = filled_for_ != &plan || have_shrunk;
+  return is_outdated && std::cmp_greater(received_ranks_, communicator_.size());
+}
+
+// Each copy doubles the filled places, so that thousands of ranks need few launches.
+void MessageCompressor::copy_to_all_ranks(const void* own, void* all, std::size_t bytes,
+                                          Stream& stream) {
+  auto* const places = static_cast<std::byte*>(all);
+  device_.copy(stream, static_cast<const std::byte*>(own), places, static_cast<Bytes>(bytes));
+  for (std::size_t filled = 1; filled < received_ranks_; filled *= 2) {
+    const std::size_t count = std::min(filled, received_ranks_ - filled);
+    device_.copy(stream, places, places + filled * bytes, static_cast<Bytes>(count * bytes));
+  }
+}
+
+// Each collective then overwrites the places of the running ranks.
+void MessageCompressor::fill_absent_ranks(PlanMessages& plan, Stream& compute) {
+  if (std::cmp_equal(received_ranks_, communicator_.size())) return;
+  const auto parts = static_cast<std::size_t>(format().parts());
+  for (std::size_t bucket = 0; bucket < plan.buckets.size(); ++bucket) {
+    BucketMessage& own = plan.buckets[bucket];
+    if (own.bytes == 0) continue;
+    const MessageBuffers& buffers = own.buffers;
+    for (std::size_t part = 0; part < parts; ++part) {
+      copy_to_all_ranks(buffers.message.data() + part_begin(own, part),
+                        buffers.received.data() + part * (buffers.received.size() / parts),
+                        buffers.stride / parts, compute);
+    }
+    if (!format().has_variable_size()) continue;
+    copy_to_all_ranks(&stats_of(plan, bucket).bytes, buffers.received_bytes.data(),
+                      sizeof(std::uint64_t), compute);
+  }
+  filled_for_ = &plan;
+  filled_in_ = iteration();
 }
 
 // Returns the bucket's statistics in the iteration that is being enqueued.
@@ -174,7 +222,9 @@ void MessageCompressor::communicate(PlanMessages& plan, std::size_t bucket, Stag
 void MessageCompressor::decompress(PlanMessages& plan, std::size_t bucket, Stream& compute) {
   BucketMessage& own = plan.buckets[bucket];
   if (own.bytes == 0) return;
-  compression_.compressor->decompress(own.buffers, step(), compute);
+  CompressStep of_job = step();
+  of_job.ranks = static_cast<std::uint32_t>(decoded_ranks(plan));
+  compression_.compressor->decompress(own.buffers, of_job, compute);
 }
 
 void MessageCompressor::end_block(PlanMessages& plan) {

@@ -35,6 +35,8 @@ class MessageCompressor final : public BucketCompressor {
   void communicate(PlanMessages& plan, std::size_t bucket, Stage stage,
                    Stream& communication) override;
   void decompress(PlanMessages& plan, std::size_t bucket, Stream& compute) override;
+  [[nodiscard]] bool lacks_absent_ranks(const PlanMessages& plan) const override;
+  void fill_absent_ranks(PlanMessages& plan, Stream& compute) override;
   void end_block(PlanMessages& plan) override;
   [[nodiscard]] std::span<float> state() override;
 
@@ -42,6 +44,8 @@ class MessageCompressor final : public BucketCompressor {
   [[nodiscard]] const Compressor& format() const { return compression_.compressor->format(); }
   [[nodiscard]] std::size_t part_begin(const BucketMessage& message, std::size_t part) const;
   [[nodiscard]] CompressStep step() const;
+  [[nodiscard]] std::size_t decoded_ranks(const PlanMessages& plan) const;
+  void copy_to_all_ranks(const void* own, void* all, std::size_t bytes, Stream& stream);
   [[nodiscard]] CompressStats& stats_of(const PlanMessages& plan, std::size_t bucket);
 
   Device& device_;
@@ -50,6 +54,9 @@ class MessageCompressor final : public BucketCompressor {
   std::vector<std::size_t> offsets_;
   DType dtype_;                    // of gradients and means
   std::uint32_t block_began_ = 0;  // with this iteration
+  std::size_t received_ranks_;     // whose messages a timed step decodes
+  const PlanMessages* filled_for_ = nullptr;  // the plan whose absent ranks `received_` has
+  std::uint32_t filled_in_ = 0;  // the iteration of those messages
   std::unique_ptr<Buffer> state_;
   std::unique_ptr<Buffer> messages_;
   std::unique_ptr<Buffer> received_;        // for all-gathers; all-reduces work in place

@@ -224,7 +224,7 @@ void Replayer::enqueue_packing(const Pass& pass, std::size_t index) {
 // wait for an event that has been recorded.
 void Replayer::enqueue_communicating_backward(const Pass& pass) {
   Stream& compute = *compute_stream_;
-  if (pass.plan.holds) compute.record(pass.backward_start);
+  if (pass.plan.holds || pass.plan.stamps_forward) compute.record(pass.backward_start);
   if (pass.plan.buckets.empty()) enqueue_backward(pass);
   std::size_t to_send = 0;
   std::size_t tensor = 0;

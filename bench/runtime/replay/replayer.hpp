@@ -108,6 +108,7 @@ struct PreparedPlan {
   /// within the step, so a comparison of such plans may leave them out.
   ReplayedPasses passes = ReplayedPasses::kAll;
   bool follows_host = true;  ///< whether the replayer's EagerHost, if it has one, holds the layers
+  bool stamps_forward = false;  ///< whether its steps record when their last backward pass begins
   std::vector<SpanRecorder> recorders{};  ///< one for each iteration of its longest recorded block
 
   /// Returns the elements that this bucket's collective carries, without padding.
@@ -175,6 +176,11 @@ class Replayer {
   /// all-reduce of one element then realigns the ranks. It does not allocate if `stamps` has the
   /// capacity and a block this long ran before.
   void run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamps);
+  /// Returns how long each iteration of the plan's latest block ran before its last backward pass,
+  /// which is its forward pass without accumulation. Nothing is known of a graph, of a plan that
+  /// lacks `stamps_forward`, and of one whose collectives overlap with that time.
+  [[nodiscard]] std::vector<Nanoseconds> forward_times(const PreparedPlan& plan,
+                                                       int iterations) const;
   /// Runs iterations like run(), but without a graph, and records timestamps around every stage of
   /// every bucket. With `watches_host`, the spans show where the device waited for the calling
   /// thread. That must be the same in all calls for one plan.
@@ -294,7 +300,7 @@ class Replayer {
   [[nodiscard]] std::size_t forward_step_of(const Group& bucket) const;
   void clear_outputs();
   void reset_gradients();
-  void find_message_sizes(PreparedPlan& plan);
+  void compress_once(PreparedPlan& plan);
   void fill_known_gradients(const PreparedPlan& plan);
   void check_results(const PreparedPlan& plan, std::uint32_t iteration, int steps);
   [[nodiscard]] WeightMessages prepare_weights(const PreparedPlan& plan, DType dtype) const;

@@ -20,18 +20,21 @@ void Replayer::make_ready(PreparedPlan& plan) {
   } else if (needs_sizes && device_.computes()) {
     state_io_.clear(compressor_state().data(), compressor_state().size());
   }
-  if (needs_sizes) find_message_sizes(plan);
+  const bool lacks_messages = plan.messages && compressor_->lacks_absent_ranks(*plan.messages);
+  if (needs_sizes || lacks_messages) compress_once(plan);
 }
 
-// Compresses each bucket once, from an empty error-feedback state. That needs no layers and no
-// peer.
-void Replayer::find_message_sizes(PreparedPlan& plan) {
+// Gives the sizes of the messages, and those of the ranks that do not run. That needs no layers and
+// no peer.
+void Replayer::compress_once(PreparedPlan& plan) {
   PlanMessages& messages = *plan.messages;
   messages.needs_sizes = false;
   messages.skips_kernels = false;
+  messages.is_verification = false;
   compressor_->begin_block(messages, 1, gradients(), results());
   for (std::size_t i = 0; i < plan.buckets.size(); ++i)
     compressor_->compress(messages, i, *compute_stream_);
+  compressor_->fill_absent_ranks(messages, *compute_stream_);
   compressor_->end_iteration();
   end_block(plan);
 }
@@ -52,6 +55,7 @@ void Replayer::begin_block(PreparedPlan& plan, int iterations, Kernels kernels) 
   if (kernels == Kernels::kAsConfigured) make_ready(plan);
   if (plan.messages) {
     plan.messages->skips_kernels = compression_.simulated && kernels != Kernels::kReal;
+    plan.messages->is_verification = kernels == Kernels::kReal;
     const bool copies = buffers_ == Buffers::kCopy;
     compressor_->begin_block(*plan.messages, iterations, send_buffer(),
                              copies ? send_buffer() : results());
@@ -137,6 +141,16 @@ void Replayer::run(PreparedPlan& plan, int iterations, std::vector<Stamp>& stamp
   stamps.clear();
   stamps.push_back(start_->stamp());
   for (std::size_t i = 0; i < count; ++i) stamps.push_back(ends_[i]->stamp());
+}
+
+std::vector<Nanoseconds> Replayer::forward_times(const PreparedPlan& plan, int iterations) const {
+  if (!plan.stamps_forward || plan.graph || plan.reaches_forward()) return {};
+  std::vector<Nanoseconds> times;
+  for (std::size_t i = 0; i < static_cast<std::size_t>(iterations); ++i) {
+    const Event& begin = i == 0 ? *start_ : *ends_[i - 1];
+    times.push_back(static_cast<Nanoseconds>(backward_starts_[i]->stamp() - begin.stamp()));
+  }
+  return times;
 }
 
 // A bucket needs two events each for its backward work, its transfer, its unpacking and the

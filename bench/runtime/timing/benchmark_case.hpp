@@ -32,6 +32,7 @@ struct BenchmarkCase {
   std::optional<std::size_t> same_plan_as{};
   Nanoseconds predicted_ns = 0;  ///< of a step; 0 if it is unknown
   CommunicationStream stream = CommunicationStream::kCommon;
+  bool was_verified = false;  ///< The same ranks have sent the same messages in an earlier benchmark.
 };
 
 struct BenchmarkSettings {
@@ -54,7 +55,6 @@ struct BenchmarkSettings {
   /// at its target before the others do, so that all medians cover the same time.
   bool real_compute = false;
   bool is_paced = false;  ///< An EagerHost holds the layers, so compute also runs without it.
-  int rounds_per_compute_alone = 2;
   /// Times the enqueueing of each plan, because a GPU may run faster than its host launches.
   bool watches_host = false;
   /// Measures compute alone again before each separate timeline, so that the two can be compared.
@@ -73,6 +73,7 @@ struct BenchmarkCaseResult {
   Nanoseconds estimate_ns = 0;         ///< of an iteration; 0 if none has run
   std::vector<Nanoseconds> warmup_ns;  ///< per iteration the maximum over ranks
   std::vector<Nanoseconds> samples_ns;
+  std::vector<Nanoseconds> forward_ns;  ///< of each sample of real compute, where it is known
   std::vector<std::size_t> rounds;  ///< the number of samples in each
   /// For each round, a bound on what an emulated link added to a step by ending late. That is the
   /// least of any rank, because the others' collectives also wait for the last rank.

@@ -9,24 +9,30 @@
 #include <algorithm>
 #include <functional>
 #include <utility>
+#include <ranges>
 
 namespace mergewise {
 namespace {
 
-// Returns each iteration's maximum over the ranks that took part, and then the block's balance.
+// A rank that took part has sent its steps, and then any forward times. Returns the maximum of each
+// over the ranks, and then the block's balance.
 std::vector<double> longest_and_balance(const std::vector<std::string>& all, int iterations) {
+  const auto sum_of_steps = [iterations](const std::vector<double>& values) {
+    return std::ranges::fold_left(values | std::views::take(iterations), 0.0, std::plus());
+  };
   std::vector<double> longest(static_cast<std::size_t>(iterations), 0.0);
   double sum = 0;
   double ranks = 0;
   for (const std::string& bytes : all) {
     const auto values = from_bytes<double>(bytes);
-    sum = std::ranges::fold_left(values, sum, std::plus());
-    ranks += values.empty() ? 0 : 1;
-    MERGEWISE_CHECK(values.empty() || values.size() == longest.size(),
-                    "all ranks run as many iterations");
+    if (values.empty()) continue;
+    if (ranks == 0) longest.resize(values.size());
+    MERGEWISE_CHECK(values.size() == longest.size(), "all ranks run as many iterations");
+    sum += sum_of_steps(values);
+    ranks += 1;
     for (std::size_t i = 0; i < values.size(); ++i) longest[i] = std::max(longest[i], values[i]);
   }
-  const double slowest = std::ranges::fold_left(longest, 0.0, std::plus());
+  const double slowest = sum_of_steps(longest);
   longest.push_back(slowest > 0 ? sum / ranks / slowest : 1);
   return longest;
 }
@@ -112,7 +118,7 @@ std::vector<Nanoseconds> Lockstep::run_block(PreparedPlan& plan, int iterations)
       mine.push_back(static_cast<double>(stamps_[i] - stamps_[i - 1]));
     }
   }
-  return longest_of(mine, iterations);
+  return longest_of(std::move(mine), plan, iterations);
 }
 
 // The clock is sampled while no rank works on the block, since that keeps rank 0 busy.
@@ -127,18 +133,19 @@ std::vector<Nanoseconds> Lockstep::record_block(PreparedPlan& plan, int iteratio
   std::vector<Nanoseconds> lengths;
   for (const IterationStamps& iteration : block)
     lengths.push_back(static_cast<double>(iteration.end - iteration.begin));
-  std::vector<Nanoseconds> longest = longest_of(lengths, iterations);
+  std::vector<Nanoseconds> longest = longest_of(std::move(lengths), plan, iterations);
   mine.add_block(std::move(block), before, control_.sample_clock());
   return longest;
 }
 
-std::vector<Nanoseconds> Lockstep::longest_of(const std::vector<Nanoseconds>& mine,
-                                              int iterations) {
+std::vector<Nanoseconds> Lockstep::longest_of(std::vector<Nanoseconds> mine, const PreparedPlan& plan, int iterations) {
+  if (replayer_ != nullptr) mine.append_range(replayer_->forward_times(plan, iterations));
   auto longest = from_bytes<double>(combine(to_bytes(mine), [iterations](const auto& all) {
     return to_bytes(longest_and_balance(all, iterations));
   }));
   balance_ = longest.back();
-  longest.pop_back();
+  forward_ns_.assign(longest.begin() + iterations, longest.end() - 1);
+  longest.resize(static_cast<std::size_t>(iterations));
   return longest;
 }
 

@@ -41,6 +41,8 @@ class Lockstep {
                                                       bool watches_host, RankStamps& mine);
   /// Returns the mean time of a rank in the latest block, divided by the time that was returned.
   [[nodiscard]] double balance() const { return balance_; }
+  /// Returns the maximum of Replayer::forward_times() over the ranks, for the latest block.
+  [[nodiscard]] const std::vector<Nanoseconds>& forward_times() const { return forward_ns_; }
   struct Verified {
     Nanoseconds time_ns = 0;  ///< of the iteration alone, the longest of any rank
     std::string failure;      ///< "" or the error of the first rank that saw wrong sums
@@ -70,8 +72,7 @@ class Lockstep {
 
  private:
   [[nodiscard]] Nanoseconds left() const;
-  [[nodiscard]] std::vector<Nanoseconds> longest_of(const std::vector<Nanoseconds>& mine,
-                                                    int iterations);
+  [[nodiscard]] std::vector<Nanoseconds> longest_of(std::vector<Nanoseconds> mine, const PreparedPlan& plan, int iterations);
 
   ControlPlane& control_;
   Replayer* replayer_;
@@ -80,6 +81,7 @@ class Lockstep {
   std::vector<Stamp> stamps_;
   bool interrupted_ = false;
   double balance_ = 1;
+  std::vector<Nanoseconds> forward_ns_;
   Nanoseconds remaining_;
 };
 

@@ -142,6 +142,7 @@ class PlanBenchmark {
 
   void prepare() {
     if (common_ != nullptr) alone_ = common_->prepare_compute_alone();
+    alone_.stamps_forward = settings_.real_compute && !settings_.graphs;
     for (std::size_t i = 0; i < cases_.size(); ++i)
       timed_.emplace_back(ranks_, common_, cases_[i], settings_, result_.cases[i]);
   }
@@ -214,8 +215,9 @@ class PlanBenchmark {
     turn_to_compute_alone();
     const auto block = run_compute_alone(iterations);
     samples.append_range(block);
-    if (settings_.rounds_per_compute_alone == 1)
-      result_.compute_alone_rounds_ns.push_back(median(block));
+    result_.compute_alone_rounds_ns.push_back(median(block));
+    if (!ranks_.forward_times().empty())
+      result_.compute_alone_forward_ns.push_back(median(ranks_.forward_times()));
   }
 
   void warm_up(std::size_t i) {
@@ -231,9 +233,9 @@ class PlanBenchmark {
     for (std::size_t i = 0; i < cases_.size(); ++i) {
       if (result_.cases[i].verified) active.push_back(i);
     }
-    for (int round = 0; !active.empty() && !ranks_.interrupted(); ++round) {
+    while (!active.empty() && !ranks_.interrupted()) {
       std::vector<std::size_t> turns = active;
-      if (settings_.real_compute && round % settings_.rounds_per_compute_alone == 0)
+      if (settings_.real_compute)
         turns.push_back(kComputeAlone);
       shuffle(turns, random_);
       if (baseline_time() > 0 && ranks_.remaining() < reserve())

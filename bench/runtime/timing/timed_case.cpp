@@ -30,7 +30,7 @@ Nanoseconds unobserved_step(const BenchmarkCaseResult& result) {
 
 bool is_cheap_to_record(std::size_t events, Nanoseconds step_ns, bool on_gpu) {
   constexpr double kShareOfStep = 0.0025;
-  // A CPU's event was measured at 150 ns. The time of a GPU's event is an assumption.
+  // A CPU's event costs about 150 ns. The time of a GPU's event is an assumption.
   const Nanoseconds event_ns = on_gpu ? 3000 : 200;
   return static_cast<double>(events) * event_ns < kShareOfStep * step_ns;
 }
@@ -46,6 +46,7 @@ TimedCase::TimedCase(Lockstep& ranks, Replayer* common, const BenchmarkCase& ask
   if (link() != nullptr) result_.link_blocks = link()->blocks();
   if (replayer_ != nullptr) plan_ = replayer_->prepare(asked.plan);
   plan_.stream = asked.stream;
+  plan_.stamps_forward = settings.real_compute && !settings.graphs;
   recorded_.rank = ranks.control().rank();
 }
 
@@ -69,9 +70,15 @@ void TimedCase::verify(const BenchmarkCaseResult* twin) {
   // A wrong plan is verified again, since the error names the strategy. Each case has its own
   // graph.
   const bool shares_verification = twin != nullptr && twin->verified && !settings_.graphs;
-  Lockstep::Verified verified =
-      shares_verification ? Lockstep::Verified{.time_ns = twin->estimate_ns, .failure = ""}
-                          : ranks_.verify(plan_);
+  Lockstep::Verified verified;
+  if (shares_verification) {
+    verified.time_ns = twin->estimate_ns;
+  } else if (asked_.was_verified && !settings_.graphs) {
+    const bool is_long = asked_.predicted_ns >= kLongStep;
+    verified.time_ns = is_long ? asked_.predicted_ns : ranks_.run_block(plan_, 1).front();
+  } else {
+    verified = ranks_.verify(plan_);
+  }
   if (settings_.graphs && verified.failure.empty()) {
     if (replayer_ != nullptr) replayer_->capture(plan_);
     verified = ranks_.verify(plan_);
@@ -153,6 +160,7 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
   const int count = std::min(block(), max_steps);
   const bool records = records_timed_steps_ && recorded_steps_ < kRecordedSamples;
   const auto steps = records ? record_block(count) : ranks_.run_block(plan_, count);
+  result_.forward_ns.append_range(ranks_.forward_times());
   if (settings_.has_link) add_overrun(before, steps.size());
   result_.samples_ns.append_range(steps);
   result_.rounds.push_back(steps.size());
@@ -162,6 +170,7 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
 
 void TimedCase::clear_samples() {
   result_.samples_ns.clear();
+  result_.forward_ns.clear();
   result_.rounds.clear();
   result_.overruns_ns.clear();
   recorded_.iterations.clear();

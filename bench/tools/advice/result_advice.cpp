@@ -185,7 +185,7 @@ void add_measured_candidates(Question& question, const Result& result,
     }
     std::swap(candidate.cases.front(), *std::ranges::find(candidate.cases, typical));
     use_measured_cap(candidate, question.training, result.cases);
-    candidate.step_ns = result.cases[typical].timed.summary.value().median;
+    candidate.step_ns = stated_summary(named).median;
     candidate.predicted = false;
     candidate.doubts = rows[typical].distrust;
   }
@@ -215,7 +215,7 @@ void show_measured_deferring(SettingAdvice& advice, const Result& result,
   const CaseRecord& record = result.cases[*found];
   const Candidate& baseline = question.candidates[question.baseline.value()];
   Candidate candidate{.setting = deferring_setting(question.training),
-                      .step_ns = record.timed.summary.value().median,
+                      .step_ns = stated_summary(record).median,
                       .predicted = false,
                       .doubts = rows[*found].distrust};
   link_case(candidate, *found, record, rows[*found]);

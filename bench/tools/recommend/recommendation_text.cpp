@@ -26,7 +26,7 @@ std::string bucket_count_text(const CaseRecord& record) {
 
 // The output's percentages are against DDP's default, so a difference from another plan is a time.
 std::string difference_text(const Difference& difference, const CaseRecord& base) {
-  const double step_ms = base.timed.summary->median / 1e6;
+  const double step_ms = stated_summary(base).median / 1e6;
   const auto shown = [&](double part) { return fixed(part * step_ms, step_ms < 10 ? 3 : 1); };
   return fmt::format("{} ms ({} to {} ms)", shown(difference.part), shown(difference.interval.low),
                      shown(difference.interval.high));
@@ -39,8 +39,8 @@ const CaseRecord& wfbp_case(const Recommendation& found) {
 }
 
 std::string times_text(const CaseRecord& merged, const CaseRecord& alone) {
-  return fmt::format("{} instead of {}", human_time(merged.timed.summary->median),
-                     human_time(alone.timed.summary->median));
+  return fmt::format("{} instead of {}", human_time(stated_summary(merged).median),
+                     human_time(stated_summary(alone).median));
 }
 
 std::string no_difference_text(const Recommendation& found) {
@@ -118,9 +118,10 @@ nlohmann::json plan_json(const CaseRecord& record) {
                       {"prediction_error", or_null(prediction_error(record))},
                       {"flags", record.outcome.flags.names()}};
   if (record.timed.summary) {
-    plan["median_ns"] = record.timed.summary->median;
-    plan["low_ns"] = record.timed.summary->interval.low;
-    plan["high_ns"] = record.timed.summary->interval.high;
+    const Summary summary = stated_summary(record);
+    plan["median_ns"] = summary.median;
+    plan["low_ns"] = summary.interval.low;
+    plan["high_ns"] = summary.interval.high;
   }
   return plan;
 }

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "bench/verdict/paired_launches.hpp"
+
+#include "bench/core/median.hpp"
+#include "bench/result/trust.hpp"
+#include "bench/stats/student.hpp"
+#include "bench/stats/trimmed_mean.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <ranges>
+#include "bench/stats/comparison.hpp"
+
+namespace mergewise {
+namespace {
+
+std::vector<double> logs_of_rounds(const Timing& timed) {
+  const auto& samples = timed.corrected ? timed.corrected->samples_ns : timed.samples_ns;
+  std::vector<double> logs;
+  for (const auto round : split_rounds(samples, timed.block, timed.rounds))
+    logs.push_back(std::log(std::max(median(round), 1.0)));
+  return logs;
+}
+
+// Returns the variance of the difference of two steps that the rounds of one launch already show.
+double variance_within(const std::vector<double>& of, const std::vector<double>& over) {
+  std::vector<double> differences;
+  for (const auto [first, second] : std::views::zip(of, over)) differences.push_back(first - second);
+  return differences.empty() ? 0 : trimmed_mean(differences).variance;
+}
+
+}  // namespace
+
+PairedLaunches::PairedLaunches(const std::vector<std::span<const CaseRecord>>& launches)
+    : cases_(launches.front().size()) {
+  std::map<SetKey, std::vector<std::size_t>> sets;
+  for (std::size_t i = 0; i < cases_.size(); ++i) {
+    if (std::ranges::all_of(launches, [i](const auto launch) { return is_timed(launch[i]); }))
+      sets[set_key_of(launches.front()[i])].push_back(i);
+  }
+  for (const std::vector<std::size_t>& set : sets | std::views::values) add_set(launches, set);
+}
+
+void PairedLaunches::add_set(const std::vector<std::span<const CaseRecord>>& launches,
+                             const std::vector<std::size_t>& set) {
+  for (std::size_t launch = 0; launch < launches.size(); ++launch) {
+    for (const std::size_t i : set)
+      cases_[i].launches.push_back({.rounds = logs_of_rounds(launches[launch][i].timed)});
+    remove_speeds_of_rounds(set, launch);
+    for (const std::size_t i : set) {
+      const CaseRecord& record = launches[launch][i];
+      Launch& own = cases_[i].launches.back();
+      const double stated = std::log(std::max(stated_summary(record).median, 1.0));
+      if (own.rounds.size() >= kMinPairedRounds) {
+        const double of_samples =
+            record.timed.corrected ? stated : std::log(std::max(median(record.timed.samples_ns), 1.0));
+        own.offset = trimmed_mean(own.rounds).value - of_samples;
+      }
+      own.step = stated + own.offset;
+    }
+  }
+  const double variance = variance_in(set);
+  for (const std::size_t i : set) {
+    cases_[i].first_of_set = set.front();
+    cases_[i].cases_in_set = set.size();
+    cases_[i].variance_in_set = variance;
+  }
+}
+
+// A round's speed is the median of how far its cases are from their own medians.
+void PairedLaunches::remove_speeds_of_rounds(const std::vector<std::size_t>& set, std::size_t launch) {
+  std::vector<std::vector<double>> deviations;
+  for (const std::size_t i : set) {
+    const std::vector<double>& rounds = cases_[i].launches[launch].rounds;
+    if (rounds.empty()) continue;
+    const double middle = median(rounds);
+    deviations.resize(std::max(deviations.size(), rounds.size()));
+    for (auto [of_round, own] : std::views::zip(deviations, rounds)) of_round.push_back(own - middle);
+  }
+  for (const std::size_t i : set) {
+    for (auto [of_round, own] : std::views::zip(deviations, cases_[i].launches[launch].rounds))
+      own -= median(of_round);
+  }
+}
+
+// That is twice the variance that remains without the means of each case and of each launch.
+double PairedLaunches::variance_in(const std::vector<std::size_t>& set) const {
+  if (set.size() < 2) return 0;
+  const std::size_t launches = cases_[set.front()].launches.size();
+  std::vector<double> of_launch(launches);
+  for (const std::size_t i : set) {
+    for (auto [sum, own] : std::views::zip(of_launch, cases_[i].launches))
+      sum += own.step / static_cast<double>(set.size());
+  }
+  double variances = 0;
+  for (const std::size_t i : set) {
+    std::vector<double> rest;
+    for (const auto [middle, own] : std::views::zip(of_launch, cases_[i].launches))
+      rest.push_back(own.step - middle);
+    variances += variance_of(rest);
+  }
+  return 2 * variances / static_cast<double>(set.size() - 1);
+}
+
+double PairedLaunches::factor(std::size_t launch, std::size_t index) const {
+  const std::vector<Launch>& own = cases_[index].launches;
+  return own.empty() ? 1 : std::exp(own[launch].offset);
+}
+
+// With three launches, a pair's own variance is mostly chance. The other cases of its set add
+// degrees of freedom, but a noisy pair must not borrow their calm.
+std::optional<double> PairedLaunches::margin(std::size_t of, std::size_t over) const {
+  constexpr std::size_t kSharedDegrees = 4;
+  const Case& first = cases_[of];
+  const Case& second = cases_[over];
+  if (first.launches.empty() || second.launches.empty() || of == over ||
+      first.first_of_set != second.first_of_set)
+    return std::nullopt;
+  const auto launches = static_cast<double>(first.launches.size());
+  std::vector<double> differences;
+  double within = 0;
+  for (const auto [one, other] : std::views::zip(first.launches, second.launches)) {
+    differences.push_back(one.step - other.step);
+    within += variance_within(one.rounds, other.rounds) / launches;
+  }
+  const std::size_t own_degrees = differences.size() - 1;
+  const std::size_t degrees = own_degrees + std::min(kSharedDegrees, (first.cases_in_set - 2) * own_degrees);
+  const double variance = std::lerp(std::max(first.variance_in_set, within), variance_of(differences),
+                                    static_cast<double>(own_degrees) / static_cast<double>(degrees));
+  return student_bound(0.05, degrees) * std::sqrt(variance / launches);
+}
+
+}  // namespace mergewise
