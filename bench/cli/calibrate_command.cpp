@@ -166,7 +166,7 @@ ExitCode calibrate(const CalibrateArguments& arguments) {
   if (identity.rank == 0) {
     prepare_output_directory(directory.empty() ? "." : directory);
     check_output_file(request.out, "--out");
-    for (const auto& file : {request.out, record_file(request.out)}) {
+    for (const auto& file : {request.out, record_file(request.out), cluster_file(request.out)}) {
       check_not_input(file, "--out",
                       {arguments.model.file, arguments.model.model, arguments.model.accelerator});
     }
@@ -223,9 +223,9 @@ void add_calibrate_command(CLI::App& app, Action& action) {
   const auto arguments = std::make_shared<CalibrateArguments>();
   add_model_options(*command, arguments->model);
   command
-      ->add_option(
-          "-o,--out,--output", arguments->out,
-          "Profile to write; the measurements are saved next to it as NAME.calibration.json")
+      ->add_option("-o,--out,--output", arguments->out,
+                   "Profile to write; NAME.calibration.json next to it has the measurements, and "
+                   "NAME.cluster.yaml the network for --cluster")
       ->capture_default_str();
   add_measuring_options(*command, *arguments);
   add_format_option(*command, arguments->format);

@@ -103,6 +103,7 @@ CollectiveCosts hierarchical(const Cluster& cluster, int ranks) {
   for (LinearCost& line : reduces) line = first + line + last;
 
   const LinkCosts ring = slower(cluster.network, inside);
+  if (cluster.is_flat_ring) reduces.clear();
   if (!cluster.algorithm || *cluster.algorithm == Algorithm::kRing) {
     reduces.push_back(all_reduce_line(Algorithm::kRing, ring, ranks));
   }
@@ -161,14 +162,18 @@ CollectiveCosts published(const Cluster& cluster, int ranks) {
 CollectiveCosts by_formulas(const Cluster& cluster, int ranks) {
   const int gpus = cluster.gpus_per_node;
   if (!cluster.has_network && ranks > gpus) {
-    throw InputError(fmt::format(
-        "cluster '{}' is one machine with {} GPUs, so it has no {} ranks: give it a `network`, or "
-        "--network-gbps",
-        cluster.name, gpus, ranks));
+    throw InputError(
+        fmt::format("cluster '{}' is one machine with {} GPUs, so it has no {} ranks: {}",
+                    cluster.name, gpus, ranks,
+                    cluster.measurements.empty() ? "give it a `network`, or --network-gbps"
+                                                 : "measure two hosts, or give it a `network`"));
   }
   if (gpus == 1) return costs_of_links(cluster.network, cluster.algorithm, ranks, true);
   MERGEWISE_CHECK(gpus > 1 && cluster.node, "a node of several GPUs has links inside");
-  if (ranks <= gpus) return costs_of_links(*cluster.node, std::nullopt, ranks, false);
+  if (ranks <= gpus) {
+    return costs_of_links(*cluster.node, cluster.is_flat_ring ? cluster.algorithm : std::nullopt,
+                          ranks, false);
+  }
   if (ranks % gpus != 0) {
     throw InputError(
         fmt::format("cluster '{}' has {} GPUs per node, so {} ranks would leave a node partly "
@@ -249,6 +254,12 @@ CollectiveCosts costs_of(const Cluster& cluster, int ranks) {
   if (cluster.published()) return published(cluster, ranks);
   if (cluster.measurements.empty()) return by_formulas(cluster, ranks);
   return scaled_costs(cluster, ranks, [&](int count) { return by_formulas(cluster, count); });
+}
+
+std::vector<int> measured_ranks_of(const Cluster& cluster) {
+  std::set<int> ranks;
+  for (const Measurement& measurement : cluster.measurements) ranks.insert(measurement.ranks);
+  return {ranks.begin(), ranks.end()};
 }
 
 void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs) {

@@ -74,6 +74,7 @@ struct Cluster {
   std::optional<LinkKind> transport{};  ///< Without it, `network` achieves its whole rate.
   std::optional<LinkKind> node_link{};
   double line_gbps = 0;  ///< The given rate, if `network` achieves another one. Otherwise it is 0.
+  bool is_flat_ring = false;  ///< `algorithm` is one ring through all ranks, as Gloo's is.
   friend bool operator==(const Cluster&, const Cluster&) = default;
 
   /// Returns whether the cluster has costs only for the numbers of ranks that it lists.
@@ -94,6 +95,9 @@ struct Cluster {
 /// or if the cluster lists its costs and lacks this number. The message then has the listed
 /// numbers.
 [[nodiscard]] CollectiveCosts costs_of(const Cluster& cluster, int ranks);
+
+/// Returns the numbers of ranks of its measurements, each once and in ascending order.
+[[nodiscard]] std::vector<int> measured_ranks_of(const Cluster& cluster);
 
 /// Returns the cluster with another line rate, in Gbit/s, of which TCP may achieve less. Throws
 /// InputError if the bandwidth is not above 0, or if the cluster has published linear costs or

@@ -12,6 +12,7 @@ namespace mergewise {
 namespace {
 
 constexpr const char* kSchema = "mergewise/cluster/1";
+constexpr const char* kFlatRing = "flat_ring";
 constexpr int kMaxGpus = 4096;
 constexpr int kMaxMeasuredGpus = 1 << 20;
 constexpr Bytes kLargestPoint = Bytes{1} << 40;
@@ -147,7 +148,10 @@ void read_links(const Node& root, Cluster& cluster) {
     // it.
     std::vector<std::string> names = algorithm_names();
     std::erase(names, name_of(Algorithm::kDoubleTreePublished));
-    cluster.algorithm = algorithm_from(one_of(*algorithm, "algorithm", names));
+    names.emplace_back(kFlatRing);
+    const std::string name = one_of(*algorithm, "algorithm", names);
+    cluster.is_flat_ring = name == kFlatRing;
+    cluster.algorithm = cluster.is_flat_ring ? Algorithm::kRing : algorithm_from(name);
   }
 }
 

@@ -12,7 +12,8 @@ HeldCosts held_costs(const NamedNetwork& network, int ranks) {
   HeldCosts held{.name = network.name,
                  .costs = network.costs.at(ranks),
                  .link = {.gbps = network.name.gbps},
-                 .one_node = ranks <= network.gpus_per_node};
+                 .one_node = ranks <= network.gpus_per_node,
+                 .measured = network.measured};
   if (!held.costs.all_reduce) return held;
   const CostModel& time = held.costs.all_reduce->planning();
   held.link.a_us = time(1) / 1e3;

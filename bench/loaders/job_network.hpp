@@ -7,6 +7,7 @@
 
 #include <compare>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -29,7 +30,8 @@ struct NetworkName {
 struct NamedNetwork {
   NetworkName name;
   int gpus_per_node = 1;
-  std::map<int, CollectiveCosts> costs{};  ///< for each number of ranks above 1 that is measured
+  std::map<int, CollectiveCosts> costs{};     ///< for each number of ranks above 1 that is measured
+  std::shared_ptr<const Cluster> measured{};  ///< its file, if that has measured times
 };
 
 /// The times to which each collective of a job is held.
@@ -38,6 +40,7 @@ struct HeldCosts {
   CollectiveCosts costs{};
   RunConfig::Link link{};  ///< that link, or else the latency and the rate of an all-reduce
   bool one_node = false;   ///< All ranks would share a node of the named network.
+  std::shared_ptr<const Cluster> measured{};  ///< as in NamedNetwork
 };
 
 struct JobShape {

@@ -3,11 +3,11 @@
 // its word.
 #include "bench/cost/fit.hpp"
 #include "bench/cost/two_rounds.hpp"
+#include "bench/plan/raised_cost.hpp"
 #include "bench/plan/time_model.hpp"
 
 #include <algorithm>
 #include <functional>
-#include "bench/plan/raised_cost.hpp"
 
 namespace mergewise {
 

@@ -2,8 +2,8 @@
 #include "bench/result/case_record.hpp"
 
 #include <algorithm>
-#include <utility>
 #include <cmath>
+#include <utility>
 
 namespace mergewise {
 

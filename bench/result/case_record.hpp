@@ -13,6 +13,7 @@
 #include "bench/plan/job_key.hpp"
 #include "bench/plan/measurement.hpp"
 #include "bench/plan/merge_plan.hpp"
+#include "bench/plan/speed_response.hpp"
 #include "bench/plan/timeline.hpp"
 #include "bench/result/case_row.hpp"
 #include "bench/result/flags.hpp"
@@ -26,7 +27,6 @@
 #include <span>
 #include <string>
 #include <vector>
-#include "bench/plan/speed_response.hpp"
 
 namespace mergewise {
 
@@ -137,6 +137,7 @@ struct JobRecord {
   double gbps = 0;                     ///< of the cluster's network; 0 where unknown
   std::optional<double> latency_us{};  ///< of one message on that network
   bool one_node = false;               ///< All ranks share a node, so `gbps` has no effect.
+  std::vector<int> measured_ranks{};   ///< on which the cluster's times were measured
 };
 
 /// A job with one compressor. Its cases share a profile, and are measured interleaved.
@@ -247,8 +248,8 @@ struct Timing {
   std::vector<Nanoseconds> compute_alone_rounds_ns{};
   std::vector<Nanoseconds> compute_alone_forward_ns{};
   std::optional<CorrectedSteps> corrected{};  ///< set by correct_to_one_speed()
-  std::string stopped{};       ///< "target", "max", "budget", "signal"
-  std::string communicator{};  ///< a description for display
+  std::string stopped{};                      ///< "target", "max", "budget", "signal"
+  std::string communicator{};                 ///< a description for display
   std::optional<LinkRecord> link{};
   std::optional<CompressionRecord> compression{};  ///< nothing without compression
   GpuClocks clocks{};                              ///< of all ranks, during the measured blocks

@@ -64,8 +64,8 @@ struct CaseRow {
   std::optional<Nanoseconds> compute_alone_ns{};
   std::optional<double> comm_ratio{};
   bool is_corrected = false;  ///< Its figures hold for the machine's speed of `compute_alone_ns`.
-  Estimate efficiency{};  ///< the step of one rank divided by this step
-  Estimate speedup{};     ///< the efficiency times the ranks
+  Estimate efficiency{};      ///< the step of one rank divided by this step
+  Estimate speedup{};         ///< the efficiency times the ranks
   Estimate samples_per_s{};
 };
 

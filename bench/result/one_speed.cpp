@@ -9,14 +9,14 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
-#include <set>
 #include <ranges>
+#include <set>
 
 namespace mergewise {
 namespace {
 
-// The cases of one launch that share a speed. Processes on one host slow each other, which is a cost
-// of scaling, so each number of them has its own.
+// The cases of one launch that share a speed. Processes on one host slow each other, which is a
+// cost of scaling, so each number of them has its own.
 struct SpeedGroup {
   std::vector<CaseRecord*> cases;
   std::optional<TrimmedMean> per_forward{};  // the logarithm of compute alone over its forward time
@@ -78,8 +78,9 @@ double noise_weight(const CaseRecord& record) {
   constexpr double kChange = 1.1;
   const auto& response = record.predicted.steps_by_speed;
   const Nanoseconds compute = record.timed.corrected.value().compute_ns;
-  const double slope = std::log(step_at(response, compute * kChange) / step_at(response, compute / kChange)) /
-                       std::log(kChange * kChange);
+  const double slope =
+      std::log(step_at(response, compute * kChange) / step_at(response, compute / kChange)) /
+      std::log(kChange * kChange);
   return slope * slope;
 }
 
@@ -104,8 +105,9 @@ void set_steps(const std::vector<CaseRecord*>& cases) {
     const std::size_t degrees = std::min(own_degrees + kSharedDegrees, all_degrees);
     if (degrees == 0 || weights <= 0) continue;
     const double own = variance_of(logs);
-    const double shared = std::lerp(noise_weight(*record) * squares / weights, own,
-                                    static_cast<double>(own_degrees) / static_cast<double>(degrees));
+    const double shared =
+        std::lerp(noise_weight(*record) * squares / weights, own,
+                  static_cast<double>(own_degrees) / static_cast<double>(degrees));
     corrected.margin = student_bound(0.05, degrees) *
                        std::sqrt(std::max(own, shared) / static_cast<double>(logs.size()));
   }
@@ -139,7 +141,8 @@ void correct_to_one_speed(const std::vector<std::span<CaseRecord>>& launches) {
   for (std::size_t launch = 0; launch < launches.size(); ++launch) {
     for (CaseRecord& record : launches[launch]) {
       if (!can_be_corrected(record)) continue;
-      by_launch[{workload_key_of(record), record.job.running_ranks}][launch].cases.push_back(&record);
+      by_launch[{workload_key_of(record), record.job.running_ranks}][launch].cases.push_back(
+          &record);
     }
   }
   for (auto& groups : by_launch | std::views::values) {

@@ -15,8 +15,8 @@ namespace mergewise {
 /// Returns whether the case has samples, a `steps_by_speed`, and a measured speed.
 [[nodiscard]] bool can_be_corrected(const CaseRecord& record);
 
-/// Sets `timed.corrected` of all such cases. The speed is the median of all samples of a workload on
-/// one number of processes, in all the launches.
+/// Sets `timed.corrected` of all such cases. The speed is the median of all samples of a workload
+/// on one number of processes, in all the launches.
 void correct_to_one_speed(const std::vector<std::span<CaseRecord>>& launches);
 
 }  // namespace mergewise

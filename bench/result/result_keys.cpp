@@ -190,6 +190,7 @@ void fields(auto& io, Is<JobRecord> auto& job) {
   io("gbps", job.gbps, kNull);
   io("latency_us", job.latency_us, kOmit);
   io("one_node", job.one_node, kOmit);
+  io("measured_ranks", job.measured_ranks, kOmit);
 }
 
 void fields(auto& io, Is<HostPace> auto& pace) {

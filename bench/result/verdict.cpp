@@ -258,7 +258,7 @@ json to_json(const StrategyVerdict& verdict) {
            {"rankings", json::array()},
            {"scores", json::array()},
            {"headlines", json::array()}};
-  if (!verdict.correction.empty()) out["correction"] = verdict.correction;
+  if (!verdict.conditions.empty()) out["conditions"] = verdict.conditions;
   for (const CaseRow& row : verdict.rows) {
     out["rows"].push_back(case_row_json(row));
     if (row.is_corrected) out["rows"].back()["corrected"] = true;

@@ -193,8 +193,9 @@ struct StrategyVerdict {
   std::vector<Headline> headlines{};       ///< That without compression comes first.
   std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
 
-  /// A sentence on the speed to which the steps are corrected, or "" if that moved no figure.
-  std::string correction{};
+  /// Sentences that every output shows with the figures: from which ranks a network is extended,
+  /// and to which speed of the machine the steps are corrected.
+  std::vector<std::string> conditions{};
 
   std::string versus{};  ///< the label of the strategy that --baseline names, or ""
   /// By that strategy's compressor, and then by the rival's. The strongest rival comes first.

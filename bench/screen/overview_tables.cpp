@@ -50,8 +50,7 @@ std::string matrix_cell(std::span<const CaseRecord> cases, const StrategyVerdict
   if (row != nullptr) {
     step = step_cell(*row);
   } else if (verdict.launches == 1 && is_timed(cases[index])) {
-    step = step_in_ms(stated_summary(cases[index]).median,
-                      stated_summary(cases[index]).median);
+    step = step_in_ms(stated_summary(cases[index]).median, stated_summary(cases[index]).median);
   } else {
     return facts.status == CaseStatus::kOk ? "-" : name_of(facts.status);
   }

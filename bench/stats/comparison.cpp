@@ -3,10 +3,10 @@
 
 #include "bench/core/median.hpp"
 #include "bench/stats/student.hpp"
+#include "bench/stats/trimmed_mean.hpp"
 
 #include <algorithm>
 #include <cmath>
-#include "bench/stats/trimmed_mean.hpp"
 
 namespace mergewise {
 namespace {
@@ -38,9 +38,9 @@ struct Middle {
   double margin;
 };
 
-// A fifth of the values at each end is trimmed, so that a disturbed round hides no difference. Fewer
-// than 7 values have none to spare. That test errs in up to 6.5 % where it promises 5, and a run
-// compares many pairs, so it is asked for 3.
+// A fifth of the values at each end is trimmed, so that a disturbed round hides no difference.
+// Fewer than 7 values have none to spare. That test errs in up to 6.5 % where it promises 5, and a
+// run compares many pairs, so it is asked for 3.
 Middle middle_of(const std::vector<double>& values) {
   const TrimmedMean trimmed = trimmed_mean(values, values.size() < 7 ? 0 : values.size() / 5);
   return {trimmed.value, student_bound(0.03, trimmed.degrees) * std::sqrt(trimmed.variance)};
@@ -74,8 +74,10 @@ const char* name_of(Ordering ordering) {
 }
 
 Ratio with_margin(double value, double margin) {
-  return {.value = value,
-          .interval = {.low = value * std::exp(-margin), .high = value * std::exp(margin), .confidence = 0.95}};
+  return {
+      .value = value,
+      .interval = {
+          .low = value * std::exp(-margin), .high = value * std::exp(margin), .confidence = 0.95}};
 }
 
 Ratio median_ratio(const Summary& over, const Summary& under, std::size_t block) {

@@ -25,7 +25,9 @@ TrimmedMean trimmed_mean(std::vector<double> values, std::size_t cut) {
   for (double& value : values) value = std::clamp(value, kept.front(), kept.back());
   const std::size_t degrees = kept.size() - 1;
   return {.value = mean(kept),
-          .variance = degrees == 0 ? 0 : squares_around_mean(values) / static_cast<double>(kept.size() * degrees),
+          .variance = degrees == 0 ? 0
+                                   : squares_around_mean(values) /
+                                         static_cast<double>(kept.size() * degrees),
           .degrees = degrees};
 }
 
@@ -34,7 +36,8 @@ TrimmedMean trimmed_mean(const std::vector<double>& values) {
 }
 
 double variance_of(const std::vector<double>& values) {
-  return values.size() < 2 ? 0 : squares_around_mean(values) / static_cast<double>(values.size() - 1);
+  return values.size() < 2 ? 0
+                           : squares_around_mean(values) / static_cast<double>(values.size() - 1);
 }
 
 }  // namespace mergewise

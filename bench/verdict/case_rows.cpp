@@ -12,6 +12,7 @@
 #include "bench/verdict/versus.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <cctype>
 #include <cmath>
@@ -134,28 +135,30 @@ RowCells last_csv_cells(const PrintedCase& own) {
   const auto changes = csv_ends(versus ? versus->interval : std::nullopt);
   const std::optional<std::size_t> base = own.ranking.versus_baseline;
   const std::string unchanged = own.index == base ? "0" : "";
-  return {{"comm_ratio", csv_number(row.comm_ratio)},
-          {"compute_slowdown_fraction", csv_number(row.compute_slowdown)},
-          {"beyond_label", csv_text(options_text(row.beyond_label))},
-          {"hidden_low_fraction", shares.first},
-          {"hidden_high_fraction", shares.second},
-          {"running_ranks", job.running_ranks > 0 ? std::to_string(job.running_ranks) : ""},
-          {"network_latency_us",
-           csv_number(has_own_link(own.record) ? own.record.timed.link->a_us : job.latency_us)},
-          {"efficiency_fraction", csv_number(row.efficiency.value)},
-          {"efficiency_low_fraction", csv_number(row.efficiency.low)},
-          {"efficiency_high_fraction", csv_number(row.efficiency.high)},
-          {"speedup", csv_number(row.speedup.value)},
-          {"speedup_low", csv_number(row.speedup.low)},
-          {"speedup_high", csv_number(row.speedup.high)},
-          {"samples_per_s", csv_number(row.samples_per_s.value)},
-          {"samples_per_s_low", csv_number(row.samples_per_s.low)},
-          {"samples_per_s_high", csv_number(row.samples_per_s.high)},
-          {"versus_fraction", versus ? csv_number(versus->value) : unchanged},
-          {"versus_low_fraction", changes.first},
-          {"versus_high_fraction", changes.second},
-          {"versus_case", base ? std::to_string(*base) : ""},
-          {"corrected_to_compute_alone_ns", row.is_corrected ? csv_number(row.compute_alone_ns) : ""}};
+  return {
+      {"comm_ratio", csv_number(row.comm_ratio)},
+      {"compute_slowdown_fraction", csv_number(row.compute_slowdown)},
+      {"beyond_label", csv_text(options_text(row.beyond_label))},
+      {"hidden_low_fraction", shares.first},
+      {"hidden_high_fraction", shares.second},
+      {"running_ranks", job.running_ranks > 0 ? std::to_string(job.running_ranks) : ""},
+      {"network_latency_us",
+       csv_number(has_own_link(own.record) ? own.record.timed.link->a_us : job.latency_us)},
+      {"efficiency_fraction", csv_number(row.efficiency.value)},
+      {"efficiency_low_fraction", csv_number(row.efficiency.low)},
+      {"efficiency_high_fraction", csv_number(row.efficiency.high)},
+      {"speedup", csv_number(row.speedup.value)},
+      {"speedup_low", csv_number(row.speedup.low)},
+      {"speedup_high", csv_number(row.speedup.high)},
+      {"samples_per_s", csv_number(row.samples_per_s.value)},
+      {"samples_per_s_low", csv_number(row.samples_per_s.low)},
+      {"samples_per_s_high", csv_number(row.samples_per_s.high)},
+      {"versus_fraction", versus ? csv_number(versus->value) : unchanged},
+      {"versus_low_fraction", changes.first},
+      {"versus_high_fraction", changes.second},
+      {"versus_case", base ? std::to_string(*base) : ""},
+      {"corrected_to_compute_alone_ns", row.is_corrected ? csv_number(row.compute_alone_ns) : ""},
+      {"network_measured_ranks", fmt::format("{}", fmt::join(job.measured_ranks, " "))}};
 }
 
 // Each option that is swept over numbers gets a column, so that it can be plotted.
@@ -387,7 +390,8 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
   }
   // The table of the cases comes first, because scripts read it from the first line on.
   if (is_csv) return text;
-  if (!verdict.correction.empty()) text += "\n" + markdown_text(verdict.correction) + "\n";
+  if (!verdict.conditions.empty())
+    text += "\n" + markdown_text(join(verdict.conditions, " ")) + "\n";
   if (has_scaling_tables(cases, verdict)) {
     text += markdown_scaling(cases, verdict);
   } else if (has_step_matrix(cases, verdict)) {

@@ -5,15 +5,16 @@
 #include "bench/verdict/change_range.hpp"
 #include "bench/verdict/cluster_rankings.hpp"
 #include "bench/verdict/cluster_text.hpp"
+#include "bench/verdict/extension_text.hpp"
 #include "bench/verdict/job_rankings.hpp"
 #include "bench/verdict/rows.hpp"
 #include "bench/verdict/scores.hpp"
+#include "bench/verdict/speed_text.hpp"
 
 #include <algorithm>
 #include <map>
 #include <set>
 #include <tuple>
-#include "bench/verdict/speed_text.hpp"
 
 namespace mergewise {
 namespace {
@@ -201,7 +202,9 @@ std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& ranki
 StrategyVerdict decide_verdict(const StepEvidence& evidence) {
   StrategyVerdict verdict{
       .basis = evidence.basis(), .launches = evidence.launches(), .rows = rows_of(evidence)};
-  verdict.correction = correction_text(evidence);
+  verdict.conditions = extension_sentences(evidence.cases());
+  if (std::string speed = correction_text(evidence); !speed.empty())
+    verdict.conditions.push_back(std::move(speed));
   verdict.rankings = rank_jobs(evidence, verdict.rows);
   std::set<std::size_t> skipped;
   for (const JobRanking& ranking : verdict.rankings) {

@@ -3,6 +3,7 @@
 
 #include "bench/core/median.hpp"
 #include "bench/result/trust.hpp"
+#include "bench/stats/comparison.hpp"
 #include "bench/stats/student.hpp"
 #include "bench/stats/trimmed_mean.hpp"
 
@@ -10,7 +11,6 @@
 #include <cmath>
 #include <map>
 #include <ranges>
-#include "bench/stats/comparison.hpp"
 
 namespace mergewise {
 namespace {
@@ -26,7 +26,8 @@ std::vector<double> logs_of_rounds(const Timing& timed) {
 // Returns the variance of the difference of two steps that the rounds of one launch already show.
 double variance_within(const std::vector<double>& of, const std::vector<double>& over) {
   std::vector<double> differences;
-  for (const auto [first, second] : std::views::zip(of, over)) differences.push_back(first - second);
+  for (const auto [first, second] : std::views::zip(of, over))
+    differences.push_back(first - second);
   return differences.empty() ? 0 : trimmed_mean(differences).variance;
 }
 
@@ -53,8 +54,9 @@ void PairedLaunches::add_set(const std::vector<std::span<const CaseRecord>>& lau
       Launch& own = cases_[i].launches.back();
       const double stated = std::log(std::max(stated_summary(record).median, 1.0));
       if (own.rounds.size() >= kMinPairedRounds) {
-        const double of_samples =
-            record.timed.corrected ? stated : std::log(std::max(median(record.timed.samples_ns), 1.0));
+        const double of_samples = record.timed.corrected
+                                      ? stated
+                                      : std::log(std::max(median(record.timed.samples_ns), 1.0));
         own.offset = trimmed_mean(own.rounds).value - of_samples;
       }
       own.step = stated + own.offset;
@@ -69,14 +71,16 @@ void PairedLaunches::add_set(const std::vector<std::span<const CaseRecord>>& lau
 }
 
 // A round's speed is the median of how far its cases are from their own medians.
-void PairedLaunches::remove_speeds_of_rounds(const std::vector<std::size_t>& set, std::size_t launch) {
+void PairedLaunches::remove_speeds_of_rounds(const std::vector<std::size_t>& set,
+                                             std::size_t launch) {
   std::vector<std::vector<double>> deviations;
   for (const std::size_t i : set) {
     const std::vector<double>& rounds = cases_[i].launches[launch].rounds;
     if (rounds.empty()) continue;
     const double middle = median(rounds);
     deviations.resize(std::max(deviations.size(), rounds.size()));
-    for (auto [of_round, own] : std::views::zip(deviations, rounds)) of_round.push_back(own - middle);
+    for (auto [of_round, own] : std::views::zip(deviations, rounds))
+      of_round.push_back(own - middle);
   }
   for (const std::size_t i : set) {
     for (auto [of_round, own] : std::views::zip(deviations, cases_[i].launches[launch].rounds))
@@ -125,9 +129,11 @@ std::optional<double> PairedLaunches::margin(std::size_t of, std::size_t over) c
     within += variance_within(one.rounds, other.rounds) / launches;
   }
   const std::size_t own_degrees = differences.size() - 1;
-  const std::size_t degrees = own_degrees + std::min(kSharedDegrees, (first.cases_in_set - 2) * own_degrees);
-  const double variance = std::lerp(std::max(first.variance_in_set, within), variance_of(differences),
-                                    static_cast<double>(own_degrees) / static_cast<double>(degrees));
+  const std::size_t degrees =
+      own_degrees + std::min(kSharedDegrees, (first.cases_in_set - 2) * own_degrees);
+  const double variance =
+      std::lerp(std::max(first.variance_in_set, within), variance_of(differences),
+                static_cast<double>(own_degrees) / static_cast<double>(degrees));
   return student_bound(0.05, degrees) * std::sqrt(variance / launches);
 }
 

@@ -7,6 +7,7 @@
 #include "bench/plan/min_latency.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/result/json_values.hpp"
+#include "bench/result/one_speed.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/verdict/decide.hpp"
 #include "bench/verdict/stored_launch.hpp"
@@ -16,7 +17,6 @@
 
 #include <algorithm>
 #include <map>
-#include "bench/result/one_speed.hpp"
 
 namespace mergewise {
 namespace {
@@ -194,7 +194,8 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   std::vector<std::span<CaseRecord>> cases;
   for (StoredLaunch& launch : launches) cases.emplace_back(launch.result.cases);
   correct_to_one_speed(cases);
-  const StrategyVerdict verdict = decide_verdict(StepEvidence(std::vector<std::span<const CaseRecord>>(std::from_range, cases)));
+  const StrategyVerdict verdict = decide_verdict(
+      StepEvidence(std::vector<std::span<const CaseRecord>>(std::from_range, cases)));
   nlohmann::json spreads = nlohmann::json::array();
   for (std::size_t i = 0; i < cases.front().size(); ++i)
     spreads.push_back(spread_json(launches, i));

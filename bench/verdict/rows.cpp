@@ -212,7 +212,8 @@ std::optional<double> slowdown_share(const CaseRecord& record, VerdictBasis basi
 // A modeled network takes as long at any speed of the machine, so only the backward pass changes.
 std::optional<double> comm_ratio_of(const CaseRecord& record) {
   const auto& corrected = record.timed.corrected;
-  if (!record.set.comm_ratio || !corrected || !record.compute_alone_ns) return record.set.comm_ratio;
+  if (!record.set.comm_ratio || !corrected || !record.compute_alone_ns)
+    return record.set.comm_ratio;
   return *record.set.comm_ratio * *record.compute_alone_ns / corrected->compute_ns;
 }
 

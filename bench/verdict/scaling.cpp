@@ -5,9 +5,9 @@
 #include "bench/result/comparisons.hpp"
 #include "bench/result/trust.hpp"
 
+#include <algorithm>
 #include <cmath>
 #include <map>
-#include <algorithm>
 
 namespace mergewise {
 namespace {
@@ -33,7 +33,8 @@ std::map<JobKey, std::size_t> one_rank_cases(const StepEvidence& evidence,
   return bases;
 }
 
-// Results before method 16 have no forward times. Dividing round by round cancels some of the drift.
+// Results before method 16 have no forward times. Dividing round by round cancels some of the
+// drift.
 Ratio against_compute_alone(const CaseRecord& record) {
   const Timing& timed = record.timed;
   const std::vector<Nanoseconds>& alone = timed.compute_alone_rounds_ns;
@@ -50,7 +51,8 @@ Ratio against_compute_alone(const CaseRecord& record) {
   return ratio;
 }
 
-// If the same processes run one rank and this job, the step of one rank is this job's compute alone.
+// If the same processes run one rank and this job, the step of one rank is this job's compute
+// alone.
 Ratio efficiency_in_launch(const StepEvidence& evidence, std::size_t launch, std::size_t i,
                            std::size_t base) {
   const CaseRecord& record = evidence.cases(launch)[i];
@@ -61,12 +63,14 @@ Ratio efficiency_in_launch(const StepEvidence& evidence, std::size_t launch, std
                        std::hypot(timed.corrected->margin, timed.corrected->compute_margin));
   }
   const auto is_one_process = [](const CaseRecord& other) { return other.job.running_ranks == 1; };
-  if (!timed.compute_alone_rounds_ns.empty() && std::ranges::all_of(evidence.cases(), is_one_process) &&
+  if (!timed.compute_alone_rounds_ns.empty() &&
+      std::ranges::all_of(evidence.cases(), is_one_process) &&
       std::ranges::any_of(evidence.cases(), is_on_named_network))
     return against_compute_alone(record);
   if (i == base) return {.value = 1, .interval = {.low = 1, .high = 1}};
   Ratio ratio = ratio_across_jobs(alone, record);
-  if (evidence.launches() > 1) ratio.value = evidence.step_in(launch, base) / evidence.step_in(launch, i);
+  if (evidence.launches() > 1)
+    ratio.value = evidence.step_in(launch, base) / evidence.step_in(launch, i);
   return ratio;
 }
 

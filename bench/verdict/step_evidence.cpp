@@ -118,7 +118,8 @@ Ordering StepEvidence::within_bounds(Ordering ordering, const CaseList& of,
 Nanoseconds StepEvidence::step(std::size_t i) const {
   if (launches() == 1) return step_in(0, i);
   std::vector<double> logs;
-  for (std::size_t launch = 0; launch < launches(); ++launch) logs.push_back(log_step(step_in(launch, i)));
+  for (std::size_t launch = 0; launch < launches(); ++launch)
+    logs.push_back(log_step(step_in(launch, i)));
   return std::exp(mean(logs));
 }
 
@@ -129,7 +130,8 @@ std::optional<Interval> StepEvidence::step_interval(std::size_t i) const {
     return summary.count < kMinSamplesForInterval ? std::nullopt : std::optional(summary.interval);
   }
   std::vector<double> logs;
-  for (std::size_t launch = 0; launch < launches(); ++launch) logs.push_back(log_step(step_in(launch, i)));
+  for (std::size_t launch = 0; launch < launches(); ++launch)
+    logs.push_back(log_step(step_in(launch, i)));
   return between_launches(logs).interval;
 }
 
@@ -211,7 +213,8 @@ std::optional<Ratio> StepEvidence::mean_ratio(const CaseList& of, const CaseList
   for (std::size_t k = 0; k < of.size(); ++k) {
     if (skips_equal_plans && same_plan(of[k], over[k])) continue;
     for (std::size_t launch = 0; launch < launches(); ++launch) {
-      logs[launch] += (log_step(step_in(launch, of[k])) - log_step(step_in(launch, over[k]))) / jobs;
+      logs[launch] +=
+          (log_step(step_in(launch, of[k])) - log_step(step_in(launch, over[k]))) / jobs;
     }
     if (basis_ != VerdictBasis::kMeasured) continue;
     const PlanComparison pair = compare_cases(cases()[of[k]], cases()[over[k]]);

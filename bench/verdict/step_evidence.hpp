@@ -4,13 +4,13 @@
 #pragma once
 
 #include "bench/result/result.hpp"
+#include "bench/verdict/paired_launches.hpp"
 
 #include <cstddef>
 #include <functional>
 #include <optional>
 #include <span>
 #include <vector>
-#include "bench/verdict/paired_launches.hpp"
 
 namespace mergewise {
 

@@ -38,13 +38,19 @@ trap 'signaled=yes; failed' TERM
 # --wait=0 lets rank 0 write its files after the other ranks have exited.
 launch() { srun -K --wait=0 --cpus-per-task=2 "$@" --rendezvous "file:$out" || failed; }
 
+# CLUSTER=FILE holds the nodes against that cluster file. The night is measured even if they deliver less.
+checked=0
+if [ -n "${CLUSTER:-}" ]; then
+  srun -K --wait=0 --cpus-per-task=2 mergewise check --device "${DEVICE:-cuda}" --cluster "$CLUSTER" \
+    --rendezvous "file:$out" || checked=$?
+fi
 # The first night makes the plans that all nights measure. DEVICE=cpu measures TCP, and needs a CONFIG for CPUs.
 if [ ! -e reference/result.json ]; then
   launch mergewise run "${CONFIG:-cluster}" --device "${DEVICE:-cuda}" --resume -o reference-unfinished
   mv -T reference-unfinished reference || failed
 fi
 # On two nodes, NCCL's trees send about half as much over the network as its ring, which can hide a slower link.
-# The run leaves the choice to NCCL, as a training does.
+# The run leaves the choice to NCCL, as a training does. So do not take network.cluster.yaml for a training's times.
 # A requeued job whose run has begun keeps its calibration, so that the history can complete that night's entry.
 if [ ! -e "$out/result.json" ]; then
   launch env NCCL_ALGO=Ring mergewise calibrate --device "${DEVICE:-cuda}" --collectives all_reduce \
@@ -57,3 +63,4 @@ case " $* " in *" --budget"*) ;; *) set -- --budget "${budget:-1000h}" "$@" ;; e
 launch mergewise run reference/result.json --resume -o "$out" "$@"
 mergewise history add "$out" --label "$label" || failed
 mergewise history check --html history.html
+exit "$checked"

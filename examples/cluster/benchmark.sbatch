@@ -3,6 +3,7 @@
 # Checks the nodes of a Slurm job, benchmarks them, and leaves out/JOB_ID/report.html. `mergewise` must be on PATH.
 # Usage: sbatch [SLURM'S OPTIONS] benchmark.sbatch [CONFIG [OPTION...]]     (default: cluster)
 # The options go to both `check` and `run`, as --interface does. DEVICE=cpu in the environment measures CPUs.
+# CLUSTER=FILE makes the check fail if the nodes deliver less than that cluster file.
 # A requeued job keeps its finished cases. --resume asks for that too, and goes only to `run`.
 # On nodes without GPUs, also give sbatch the option --gpus-per-node=0.
 #
@@ -47,7 +48,7 @@ fi
 
 # A check without a verdict ends the job. After a finding the job still measures, since it may have queued for hours.
 checked=0
-"${launch[@]}" mergewise check "${options[@]}" | tee "$out/check.txt" || checked=$?
+"${launch[@]}" mergewise check "${options[@]}" ${CLUSTER:+--cluster "$CLUSTER"} | tee "$out/check.txt" || checked=$?
 if [ "$checked" != 0 ] && ! has_line "$out/check.txt" 'Verdict: |"fine": false'; then exit "$checked"; fi
 
 status=0

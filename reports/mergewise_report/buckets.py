@@ -60,6 +60,8 @@ def samples_per_s(case: Case, result: Result) -> float | None:
         return None
     if work.requested_comm_ratio and not has_real_compute(result):  # Scaled layer times belong to no batch.
         return None
+    if case.row.corrected and case.row.samples_per_s:
+        return case.row.samples_per_s.value
     profile = result.profiles.get(case.profile)
     steps = profile.get("accumulation") if isinstance(profile, dict) else None
     return float(1e9 * work.batch * (case.ranks or 1) * (steps if isinstance(steps, int) else 1) / time)

@@ -27,7 +27,7 @@ def has_simulated_compressors(result: Result) -> bool:
 
 def line(result: Result) -> str:
     """It ends with the densities that no label shows, which are all that a simulation gets."""
-    return " ".join(filter(None, (_real_parts(result), *_densities(result))))
+    return " ".join(filter(None, (_real_parts(result), *result.verdict.conditions, *_densities(result))))
 
 
 def brief(result: Result) -> str:
@@ -49,7 +49,8 @@ def brief(result: Result) -> str:
         f"Mean of {plural(len(result.launches), 'launch', 'launches')}.": result.launches,
     }
     said = ["Simulated."] if result.simulated else [text for text, applies in measured.items() if applies]
-    return " ".join([*said, *["The run is not complete."] * (not result.complete), *_densities(result)])
+    unfinished = ["The run is not complete."] * (not result.complete)
+    return " ".join([*said, *result.verdict.conditions, *unfinished, *_densities(result)])
 
 
 def _span(values: Sequence[float], text_of: Callable[[float], str]) -> str:

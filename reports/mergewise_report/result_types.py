@@ -186,6 +186,7 @@ class Case:
     bound_ns: float | None = None  # No plan of these messages is predicted to be faster.
     gathered_dtype: str = ""  # Its plan gathers shards in this type, so the bound does not hold for it.
     running_ranks: int | None = None  # These processes ran, and stood for `ranks`. A simulation has none.
+    measured_ranks: tuple[int, ...] = ()  # The times of its cluster were measured on these.
     # These two only serve to make the row of an older result.
     updates_by_bucket: bool = False
     tuned: dict[str, Any] = field(default_factory=dict)

@@ -117,6 +117,7 @@ def _case(node):
         compressor=compressor,
         ranks=node["ranks"].whole(),
         running_ranks=node.get("running_ranks").whole(),
+        measured_ranks=tuple(count or 0 for count in _wholes(node.get("measured_ranks"))),
         status=status.value,
         reason=node["reason"].text(),
         verified=node["verified"].flag(),

@@ -63,6 +63,7 @@ class CaseRow:
     beyond_label: Mapping[str, Any] = field(default_factory=dict)  # options that are not its defaults
     default_density: float | None = None  # The compressor's label does not show it.
     compute_alone_ns: float | None = None
+    corrected: bool = False  # Its figures hold for the machine's speed of `compute_alone_ns`.
     comm_ratio: float | None = None
     efficiency: Estimate | None = None  # the step of one rank divided by this step
     speedup: Estimate | None = None

@@ -230,6 +230,7 @@ class Verdict:
     headlines: tuple[Headline, ...]
     clusters: tuple[ClusterRanking, ...] = ()
     skipped_jobs: tuple[int, ...] = ()  # They cannot reach their ratios.
+    conditions: tuple[str, ...] = ()  # Whatever shows its figures also shows these sentences.
     rivals: tuple[RivalChange, ...] = ()  # No file stores them.
 
     @cached_property

@@ -12,8 +12,7 @@ _TIMEOUT_S = 60.0
 
 class Gpu(msgspec.Struct):
     id: str
-    node_gbps: float = 0  # Both rates are 0 where they are unknown.
-    network_gbps: float = 0  # For each GPU of a node.
+    node_gbps: float = 0  # It is 0 where it is unknown.
     variant: bool = False  # The name that was asked for only contains the id.
     pcie: bool = False  # That name is of a PCIe card, and the built-in GPU is not.
 

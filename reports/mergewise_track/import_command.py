@@ -129,13 +129,15 @@ def _link(cluster: Cluster, key: str, given: float | None = None) -> str:
     """Returns the YAML line of a link. If its bandwidth is assumed or uncertain, a note is added to the cluster."""
     between = key == "network"
     measured = cluster.measured_gbps(between)
-    gbps = float(f"{given or measured or cluster.assumed_gbps(between):.4g}")
+    if between and not measured and not given:
+        raise BadInput(
+            "no run between nodes reaches 1 MiB, so the network's bandwidth is unknown: run the test with "
+            "-b 8 -e 1G -f 2, or give --network-gbps"
+        )
+    gbps = float(f"{given or measured or cluster.assumed_node_gbps():.4g}")
     if not measured and not given:
         cluster.notes.append(
-            f"no run measures the bandwidth between nodes, so {gbps:g} Gbit/s per node is assumed: add a log of two "
-            "nodes, or give --network-gbps"
-            if between
-            else f"no run measures the bandwidth inside a node, so {gbps:g} Gbit/s is assumed: add a log of one node"
+            f"no run measures the bandwidth inside a node, so {gbps:g} Gbit/s is assumed: add a log of one node"
         )
     bus = cluster.bus_gbps(between)
     if measured and bus and not given and bus > _UNCERTAIN_RATE * measured:
@@ -192,9 +194,14 @@ def _file(cluster: Cluster, options: argparse.Namespace) -> str:
         *_accelerator(cluster, options.accelerator),
         f"gpus_per_node: {cluster.gpus_per_node}",
         "# What the points lack comes from the formulas of these links, scaled to the nearest measurement.",
-        _link(cluster, "network", options.network_gbps),
-        *_transport(cluster),
     ]
+    if cluster.spans_nodes or options.network_gbps:
+        lines += [_link(cluster, "network", options.network_gbps), *_transport(cluster)]
+    else:
+        cluster.notes.append(
+            f"no run spans nodes, so the file has no network, and at most {cluster.gpus_per_node} ranks: add a log "
+            "of two nodes, or give --network-gbps"
+        )
     if cluster.gpus_per_node > 1:
         lines.append(_link(cluster, "node"))
     lines += ["", "# Each point is [bytes, ns]. The bytes of an all-gather are those that one rank contributes."]

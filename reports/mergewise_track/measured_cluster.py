@@ -16,8 +16,8 @@ _TESTS = ("all_reduce", "all_gather", "reduce_scatter", "alltoall")  # These are
 MIN_BANDWIDTH_BYTES = 1 << 20
 # The latencies per step in NCCL's own model, which the built-in clusters use too. Measurements scale them.
 NODE_ALPHA_US, NETWORK_ALPHA_US = 3.4, 9.6
-# The Gbit/s assumed for an unmeasured link, where the GPU's file gives none.
-_PCIE_GBPS, _ADAPTER_GBPS = 192, 100
+# The Gbit/s assumed for an unmeasured link inside a node, where the GPU's file gives none.
+_PCIE_GBPS = 192
 
 
 def size_text(count: int) -> str:
@@ -102,11 +102,12 @@ class Cluster:
             return None
         return self._network_gbps(best) if between_nodes else best.link_gbps(best.ranks)
 
-    def assumed_gbps(self, between_nodes: bool) -> float:
-        known = self.accelerator or Gpu("")
-        node, adapter = known.node_gbps or _PCIE_GBPS, known.network_gbps or _ADAPTER_GBPS
-        if between_nodes:
-            return adapter * self.gpus_per_node
+    @property
+    def spans_nodes(self) -> bool:
+        return any(curve.ranks > self.gpus_per_node for curve in self.curves)
+
+    def assumed_node_gbps(self) -> float:
+        node = (self.accelerator or Gpu("")).node_gbps or _PCIE_GBPS
         # The data of a ring that spans nodes went through these links too.
         rings = [curve.link_gbps(curve.ranks) for curve in self.curves if curve.ranks > self.gpus_per_node]
         return max([_PCIE_GBPS if "pcie" in self.gpu.lower() else node, *rings])

@@ -119,7 +119,9 @@ enum class CompressorParts { kBoth, kDecompression };
 /// stream. Sizes are those of the uncompressed bucket, which is one multi-dimensional tensor. The
 /// compressor's warm-up is skipped. The rules of calibrate_collective() apply.
 [[nodiscard]] CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
-                                                   StreamCompressor* compressor, int ranks, CalibrationSettings settings, CompressorParts parts = CompressorParts::kBoth);
+                                                   StreamCompressor* compressor, int ranks,
+                                                   CalibrationSettings settings,
+                                                   CompressorParts parts = CompressorParts::kBoth);
 
 /// Times int8 or int4 on buckets of one tensor, back to back. For a flat exchange, those are the
 /// three kernels. A hierarchical one quantizes on the communication stream, so it has only

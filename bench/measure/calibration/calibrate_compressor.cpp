@@ -146,11 +146,11 @@ class CompressorLoad {
     }
     for (std::size_t rank = 0; rank < ranks; ++rank) {
       if (rank < kMaxDistinctMessages) {
-      stream_.synchronize();
-      DeviceFloats(device_).clear(buffers.state.data(), buffers.state.size());
-      use_gradient_of(static_cast<int>(rank), buffers);
-      compressor_.compress(buffers, step(static_cast<int>(rank), kSteadyIteration), facts(),
-                           stream_);
+        stream_.synchronize();
+        DeviceFloats(device_).clear(buffers.state.data(), buffers.state.size());
+        use_gradient_of(static_cast<int>(rank), buffers);
+        compressor_.compress(buffers, step(static_cast<int>(rank), kSteadyIteration), facts(),
+                             stream_);
       }
       receive_message(buffers, rank);
     }
@@ -205,7 +205,8 @@ std::vector<std::pair<std::string, const MeasuredCosts*>> CompressorCosts::parts
 }
 
 CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
-                                     StreamCompressor* compressor, int ranks, CalibrationSettings settings, CompressorParts parts) {
+                                     StreamCompressor* compressor, int ranks,
+                                     CalibrationSettings settings, CompressorParts parts) {
   const bool compresses = parts == CompressorParts::kBoth;
   settings.variants = {CostVariant::kBackToBack};
   settings.budget_ns /= 2;
@@ -222,7 +223,8 @@ CompressorCosts calibrate_compressor(ControlPlane& control, Device* device,
                       settings.dtype);
   const detail::Operation compress = [&](Bytes bytes) { load.compress(bytes); };
   const detail::Operation decompress = [&](Bytes bytes) { load.decompress(bytes); };
-  if (compresses) costs.compress = detail::Calibrator(control, settings, *device, *stream, compress).run();
+  if (compresses)
+    costs.compress = detail::Calibrator(control, settings, *device, *stream, compress).run();
   costs.decompress = detail::Calibrator(control, settings, *device, *stream, decompress).run();
   return costs;
 }

@@ -39,7 +39,7 @@ std::string name_of(const Calibration& calibration) {
 }
 
 std::string rate(const std::optional<double>& gbps) {
-  return gbps ? fmt::format("{:.3g}", *gbps) : std::string("-");
+  return gbps ? gbps_text(*gbps / 8) : std::string("-");
 }
 
 // Returns the relative half width of the confidence interval for a typical point.
@@ -138,8 +138,7 @@ std::string segments_text(const std::vector<Calibration>& calibrations, int rank
   }
   if (rows.empty()) return "";
   return "\nSegments\n" +
-         format_table({"collective", "variant", "from", "to", "a", "b ns/B", "bus Gbit/s"}, rows,
-                      2);
+         format_table({"collective", "variant", "from", "to", "a", "b ns/B", "bus GB/s"}, rows, 2);
 }
 
 std::string link_text(const CalibrationRecord& record) {
@@ -183,6 +182,7 @@ json to_json(const CalibrationRecord& record) {
           {"copies", record.copies ? to_json(*record.copies) : json(nullptr)},
           {"overlap", overlap_json(record.overlap)},
           {"profile", text_or_null(record.profile)},
+          {"cluster", text_or_null(record.cluster)},
           {"notes", record.notes},
           {"verdict", calibration_verdict(record)}};
 }
@@ -211,8 +211,8 @@ std::string calibration_text(const CalibrationRecord& record) {
         human_time(record.overlap->bucket_overhead_ns), percent_text(record.overlap->slowdown));
   }
   text +=
-      "\n" + format_table({"collective", "variant", "sizes", "interval", "a", "b ns/B",
-                           "bus Gbit/s", "R2", "largest error", "segments", "R2", "largest error"},
+      "\n" + format_table({"collective", "variant", "sizes", "interval", "a", "b ns/B", "bus GB/s",
+                           "R2", "largest error", "segments", "R2", "largest error"},
                           rows, 2);
   text += segments_text(all, record.ranks);
   text += "\nWhat is in the profile, and why\n";

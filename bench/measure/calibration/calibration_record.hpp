@@ -53,6 +53,8 @@ struct CalibrationRecord {
   Bytes gradients = 0;                   ///< the size of the model's gradients; 0 without a model
   DType grad_dtype = DType::kFloat32;
   LinkSurvey neighbours{};
+  std::string cluster{};       ///< the cluster file; "" where none was written
+  std::string cluster_text{};  ///< what that file describes, or why there is none; not stored
   std::optional<OverlapCosts> overlap{};  ///< only if a model was given, and there was time
 };
 

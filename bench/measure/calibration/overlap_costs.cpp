@@ -117,7 +117,8 @@ OverlapSample run_probe(Lockstep& ranks, ProbedPlan& probe, const TimeModel& mod
 
 // Noise is on either side of 0, so it rarely exceeds the resolution in four of five rounds.
 double median_if_shown(const std::vector<double>& values, double resolution) {
-  const auto shown = std::ranges::count_if(values, [&](double value) { return value > resolution; });
+  const auto shown =
+      std::ranges::count_if(values, [&](double value) { return value > resolution; });
   return shown > 0 && 5 * shown >= 4 * std::ssize(values) ? median(values) : 0;
 }
 
@@ -168,13 +169,14 @@ Nanoseconds job_queueing(const OverlapCosts& costs, const Profile& profile) {
 std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeModel& model,
                                                   ProbedLayers layers, OverlapRounds rounds) {
   if (!model.has_transfer_cost()) return std::nullopt;
-  const bool may_be_slowed = layers == ProbedLayers::kRealOnCpu || layers == ProbedLayers::kRealOnGpu;
-  const bool on_cpu = layers == ProbedLayers::kRealOnCpu || layers == ProbedLayers::kRealBesideWaits;
+  const bool may_be_slowed =
+      layers == ProbedLayers::kRealOnCpu || layers == ProbedLayers::kRealOnGpu;
+  const bool on_cpu =
+      layers == ProbedLayers::kRealOnCpu || layers == ProbedLayers::kRealBesideWaits;
   // A CPU's layers vary by more than 32 buckets cost. That noise must not be multiplied for a plan
   // with a bucket for each tensor.
-  const std::size_t many = on_cpu
-                               ? std::clamp(model.tensor_count(), kManyBuckets, kMostBuckets)
-                               : kManyBuckets;
+  const std::size_t many =
+      on_cpu ? std::clamp(model.tensor_count(), kManyBuckets, kMostBuckets) : kManyBuckets;
   std::vector<ProbedPlan> probes;
   Nanoseconds round_ns = 0;
   for (const std::size_t buckets : {std::size_t{1}, many, kFewBuckets}) {
@@ -205,7 +207,8 @@ std::optional<OverlapCosts> measure_overlap_costs(Lockstep& ranks, const TimeMod
   for (ProbedPlan& probe : probes) {
     for (std::size_t i = 0; i < single.size(); ++i) probe.samples[i].lost_ns -= single[i].lost_ns;
   }
-  return fit_overlap_costs(may_be_slowed ? probes[2].samples : std::vector<OverlapSample>(), probes[1].samples);
+  return fit_overlap_costs(may_be_slowed ? probes[2].samples : std::vector<OverlapSample>(),
+                           probes[1].samples);
 }
 
 }  // namespace mergewise

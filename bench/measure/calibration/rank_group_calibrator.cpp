@@ -90,8 +90,7 @@ CompressorCosts RankGroupCalibrator::measure(const ChoiceConfig& compressor, Byt
     const auto stream_compressor = backend_.make_compressor(spec);
     measured =
         calibrate_compressor(control_, device_, takes_part ? stream_compressor.get() : nullptr,
-                             group_.ranks,
-                             settings(label, largest, time_ns));
+                             group_.ranks, settings(label, largest, time_ns));
   }
   store_costs(group_, label, measured);
   return measured;
@@ -103,8 +102,8 @@ CompressorCosts RankGroupCalibrator::measure_decoding(const ChoiceConfig& compre
   const auto kernels =
       backend_.make_compressor(compressor_spec(compressor.id, compressor.options, seed_));
   CompressorCosts measured =
-      calibrate_compressor(control_, device_, kernels.get(), ranks, settings(label, largest, time_ns),
-                           CompressorParts::kDecompression);
+      calibrate_compressor(control_, device_, kernels.get(), ranks,
+                           settings(label, largest, time_ns), CompressorParts::kDecompression);
   store_costs(group_, label, measured);
   return measured;
 }

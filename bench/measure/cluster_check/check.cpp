@@ -28,6 +28,8 @@ constexpr Bytes kLargestTransfer = Bytes{64} << 20;
 constexpr Bytes kLargestUntimedTransfer = Bytes{16} << 10;
 // The rest of the time is kept for the GPUs inside the hosts.
 constexpr double kPartBetweenHosts = 0.7;
+// The repetitions of tests against a cluster file leave the rest to the surveys.
+constexpr double kPartForRepetitions = 0.5;
 
 // Every rank contributes 1, so the sum must equal the number of ranks.
 void check_sum(Device& device, Communicator& all) {
@@ -89,7 +91,31 @@ void compare_hosts(CheckRecord& record) {
   add_findings(record, weaker_ports(record.ranks, record.hosts));
 }
 
-// Measures the links between the hosts, and then those between the GPUs of each host.
+// Emulated GPUs only show that the tests work.
+void hold_against_cluster(CheckRecord& record, ControlPlane& control, Backend& backend,
+                          const NetworkOptions& network, const CheckSettings& settings,
+                          Stamp begin) {
+  const auto run = [&](std::vector<BusTest> tests) {
+    for (BusTest& test : tests) {
+      if (record.untimed)
+        test = {
+            .hosts = test.hosts, .collective = test.collective, .bytes = kLargestUntimedTransfer};
+    }
+    return run_bus_tests(control, backend, network, record.hosts, tests);
+  };
+  const auto has_time = [&] {
+    const bool is_early =
+        static_cast<double>(now() - begin) < kPartForRepetitions * settings.budget_ns;
+    return from_rank0(control, int{is_early && !record.untimed && !settings.stop_requested()}) != 0;
+  };
+  record.cluster = settings.cluster.value().name;
+  record.bandwidths =
+      measure_bandwidths(*settings.cluster, record.hosts, {.run = run, .has_time = has_time});
+  if (record.untimed) record.bandwidths.clear();
+}
+
+// Measures the links between the hosts, then each rank's way to another host, and then the links
+// between the GPUs of each host.
 void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
                 const NetworkOptions& network, const CheckSettings& settings, Stamp begin) {
   const auto survey = [&](const HostList& ends, const std::vector<Round>& rounds, double part) {
@@ -101,15 +127,24 @@ void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
   const HostList& hosts = record.hosts;
   const std::vector<Round> inside =
       !is_gpu(record.device) ? std::vector<Round>() : pairs_inside_hosts(hosts);
+  const bool has_further_ranks = hosts.of_rank.size() > hosts.names.size();
+  const std::vector<Round> of_adapters =
+      has_further_ranks ? adapter_pairs(hosts) : std::vector<Round>();
+  const double part = inside.empty() ? 1 : kPartBetweenHosts;
   const LinkSurvey between =
-      survey(hosts, all_host_pairs(hosts.names.size()), inside.empty() ? 1 : kPartBetweenHosts);
+      survey(hosts, all_host_pairs(hosts.names.size()), of_adapters.empty() ? part : part / 2);
   const GpuEndpoints endpoints = gpu_endpoints(hosts);
+  const LinkSurvey adapters = survey(endpoints.gpus, of_adapters, part);
+  record.adapter_pairs_tested = adapters.links.size() / (is_gpu(record.device) ? 1 : 2);
   const LinkSurvey gpus = survey(endpoints.gpus, inside, 1);
   record.gpu_pairs_tested = gpus.links.size();
   if (record.untimed) return;
   record.links = between.links;
   record.gpu_links = gpus.links;
+  record.adapters = of_adapters.empty() ? adapter_rates(between.links, hosts)
+                                        : adapter_rates(adapters.links, endpoints.gpus);
   add_findings(record, between.findings);
+  add_findings(record, adapter_findings(adapters.findings, endpoints, between.findings));
   add_findings(record, gpu_pair_notes(gpus.findings, endpoints));
 }
 
@@ -147,7 +182,11 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     NetworkOptions tried = network;
     tried.connectivity_checked = true;
     connect_all(record, control, backend, tried);
+    if (settings.cluster) hold_against_cluster(record, control, backend, tried, settings, begin);
     survey_all(record, control, backend, network, settings, begin);
+    if (settings.cluster)
+      add_findings(record, bandwidth_findings(record.bandwidths, *settings.cluster, record.hosts,
+                                              record.adapters));
     const auto transports = gather_transports(control, backend);
     for (std::size_t rank = 0; rank < transports.size(); ++rank) {
       record.ranks[rank]["environment"].update(transports[rank].at("environment"));
@@ -170,11 +209,32 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
 }
 
 nlohmann::json to_json(const CheckRecord& record) {
-  return {{"schema", kCheckSchema},        {"started", record.started},
-          {"device", record.device},       {"hosts", record.hosts.names},
-          {"ranks", record.ranks},         {"links", record.links},
-          {"gpu_links", record.gpu_links}, {"untimed", or_null(record.untimed)},
-          {"findings", record.findings},   {"fine", !record.needs_fix()}};
+  nlohmann::json adapters = nlohmann::json::array();
+  for (const AdapterRate& rate : record.adapters)
+    adapters.push_back({{"rank", rate.rank}, {"peer", rate.peer}, {"gbps", rate.gbps}});
+  nlohmann::json bandwidths = nlohmann::json::array();
+  for (const Bandwidth& row : record.bandwidths) {
+    std::vector<std::string> hosts;
+    for (const std::size_t host : row.test.hosts) hosts.push_back(record.hosts.names[host]);
+    bandwidths.push_back({{"hosts", hosts},
+                          {"collective", name_of(row.test.collective)},
+                          {"bytes", row.test.bytes},
+                          {"bus_gb_per_s", row.gb_per_s},
+                          {"expected_gb_per_s", or_null(row.expected_gb_per_s)}});
+  }
+  return {{"adapters", std::move(adapters)},
+          {"bandwidths", std::move(bandwidths)},
+          {"cluster", text_or_null(record.cluster)},
+          {"schema", kCheckSchema},
+          {"started", record.started},
+          {"device", record.device},
+          {"hosts", record.hosts.names},
+          {"ranks", record.ranks},
+          {"links", record.links},
+          {"gpu_links", record.gpu_links},
+          {"untimed", or_null(record.untimed)},
+          {"findings", record.findings},
+          {"fine", !record.needs_fix()}};
 }
 
 }  // namespace mergewise

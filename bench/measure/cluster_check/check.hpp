@@ -3,6 +3,7 @@
 // benchmarking. docs/clusters.md describes the checks.
 #pragma once
 
+#include "bench/measure/cluster_check/expected_rates.hpp"
 #include "bench/measure/cluster_check/host_list.hpp"
 #include "bench/result/host_records.hpp"
 #include "bench/runtime/backend/backend.hpp"
@@ -26,8 +27,12 @@ struct CheckRecord {
   std::vector<LinkRate> links;        ///< empty if the times are meaningless
   std::vector<LinkRate> gpu_links;    ///< between the GPUs of a host; empty likewise
   std::size_t gpu_pairs_tested = 0;
-  std::optional<std::string> untimed;  ///< why the times are meaningless
-  std::vector<Finding> findings;       ///< Problems come before notes.
+  std::vector<AdapterRate> adapters;     ///< from every rank to another host; empty likewise
+  std::size_t adapter_pairs_tested = 0;  ///< 0 if each host has one rank, whose link is its host's
+  std::string cluster;                   ///< the name of the file that the hosts were held against
+  std::vector<Bandwidth> bandwidths;     ///< of that comparison; empty likewise
+  std::optional<std::string> untimed;    ///< why the times are meaningless
+  std::vector<Finding> findings;         ///< Problems come before notes.
 
   [[nodiscard]] bool needs_fix() const { return !findings.empty() && findings.front().must_fix; }
 };
@@ -38,6 +43,7 @@ struct CheckSettings {
   /// Rank 0 calls this once the hosts are known and before they are connected, which may fail or
   /// hang. On GPUs, the record then has the findings that need no connection.
   std::function<void(const CheckRecord&)> on_hosts = [](const CheckRecord&) {};
+  std::optional<Cluster> cluster{};  ///< what the hosts must deliver; see cluster_mismatch()
 };
 
 /// All ranks must call this. They get nothing if any of them was asked to stop. Only rank 0's

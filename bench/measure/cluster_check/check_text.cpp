@@ -140,12 +140,59 @@ std::string gpu_pairs_line(const CheckRecord& record) {
                      rates_text(gbps));
 }
 
+std::string adapters_line(const CheckRecord& record) {
+  if (record.adapter_pairs_tested == 0) return "";
+  const std::string text = count_text(record.adapter_pairs_tested, "pair") +
+                           " of ranks on neighboring hosts exchanged data";
+  if (record.adapters.empty()) return text + ".\n";
+  std::vector<double> gbps;
+  for (const AdapterRate& rate : record.adapters) gbps.push_back(rate.gbps);
+  return fmt::format("{}, at a median (and minimum) of {} Gbit/s.\n", text, rates_text(gbps));
+}
+
+std::vector<std::string> bandwidth_row(std::string label, const Bandwidth& row) {
+  const auto& expected = row.expected_gb_per_s;
+  return {std::move(label), human_bytes(row.test.bytes), gbps_text(row.gb_per_s),
+          expected ? gbps_text(*expected) : "-",
+          expected ? fmt::format("{:.0f} %", std::floor(100 * row.gb_per_s / *expected)) : "-"};
+}
+
+// Of many pairs, it has only the median and those that fail.
+std::string bandwidths_table(const CheckRecord& record) {
+  constexpr std::size_t kMaxPairs = 8;
+  std::map<Bandwidth::Scope, std::vector<Bandwidth>> by_scope;
+  for (const Bandwidth& row : record.bandwidths) by_scope[row.scope].push_back(row);
+  if (by_scope.empty()) return "";
+  std::vector<std::vector<std::string>> rows;
+  if (const auto& inside = by_scope[Bandwidth::Scope::kInsideHost]; !inside.empty())
+    rows.push_back(bandwidth_row("inside the slowest host, all-reduce",
+                                 std::ranges::min(inside, {}, &Bandwidth::gb_per_s)));
+  std::vector<Bandwidth>& pairs = by_scope[Bandwidth::Scope::kPair];
+  if (pairs.size() > kMaxPairs) {
+    std::ranges::stable_sort(pairs, {}, &Bandwidth::gb_per_s);
+    rows.push_back(bandwidth_row(fmt::format("median of {} pairs, all-gather", pairs.size()),
+                                 pairs[pairs.size() / 2]));
+    std::erase_if(pairs, [](const Bandwidth& row) { return !row.fails(); });
+  }
+  for (const Bandwidth& row : pairs) {
+    rows.push_back(
+        bandwidth_row(fmt::format("{} and {}, all-gather", record.hosts.names[row.test.hosts[0]],
+                                  record.hosts.names[row.test.hosts[1]]),
+                      row));
+  }
+  for (const Bandwidth& row : by_scope[Bandwidth::Scope::kAllRanks])
+    rows.push_back(
+        bandwidth_row(fmt::format("all {} ranks, all-reduce", record.ranks.size()), row));
+  return "\nBus bandwidth in GB/s, as nccl-tests prints it\n" +
+         format_table({"ranks", "size", "measured", excerpt(record.cluster), "share"}, rows);
+}
+
 std::string links_text(const CheckRecord& record) {
   const std::string library = fact_text(record.ranks.front(), "/library");
   if (library.empty()) return "";
   const std::string text =
-      fmt::format("All ranks are connected, and a test all-reduce gave the right sum ({}).\n{}{}",
-                  library, transport_line(record), gpu_pairs_line(record));
+      fmt::format("All ranks are connected, and a test all-reduce gave the right sum ({}).\n{}{}{}",
+                  library, transport_line(record), gpu_pairs_line(record), adapters_line(record));
   if (record.hosts.names.size() < 2 && record.gpu_pairs_tested == 0)
     return text + "A single host has no links to measure.\n";
   if (record.untimed) return text + fmt::format("No rates are shown: {}.\n", *record.untimed);
@@ -176,7 +223,7 @@ std::string finding_lines(const std::vector<Finding>& findings) {
 }
 
 std::string findings_text(const CheckRecord& record, const std::vector<Finding>& shown) {
-  std::string text = "\n" + links_text(record) + "\n";
+  std::string text = "\n" + links_text(record) + bandwidths_table(record) + "\n";
   std::size_t problems = 0;
   bool slow = false;
   for (const Finding& finding : record.findings) {

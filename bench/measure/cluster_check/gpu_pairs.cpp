@@ -20,12 +20,8 @@ GpuEndpoints gpu_endpoints(const HostList& hosts) {
 }
 
 std::vector<Round> pairs_inside_hosts(const HostList& hosts) {
-  std::vector<std::vector<std::size_t>> ranks_of(hosts.names.size());
-  for (std::size_t rank = 0; rank < hosts.of_rank.size(); ++rank) {
-    ranks_of[hosts.of_rank[rank]].push_back(rank);
-  }
   std::vector<Round> rounds;
-  for (const std::vector<std::size_t>& ranks : ranks_of) {
+  for (const std::vector<int>& ranks : hosts.ranks_by_host()) {
     const std::vector<Round> own = all_host_pairs(ranks.size());
     rounds.resize(std::max(rounds.size(), own.size()));
     for (std::size_t round = 0; round < own.size(); ++round) {

@@ -1,36 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "bench/measure/cluster_check/two_rank_control_plane.hpp"
+#include "bench/measure/cluster_check/group_control_plane.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace mergewise {
 namespace {
 
-class TwoRankControlPlane final : public ControlPlane {
+class GroupControlPlane final : public ControlPlane {
  public:
-  TwoRankControlPlane(ControlPlane& whole, int first, int second, std::string scope)
+  GroupControlPlane(ControlPlane& whole, std::span<const int> ranks, std::string scope)
       : whole_(whole),
-        rank_(whole.rank() == first ? 0 : 1),
-        scope_(std::move(scope)),
-        hosts_{whole.hosts().at(static_cast<std::size_t>(first)),
-               whole.hosts().at(static_cast<std::size_t>(second))} {}
+        rank_(static_cast<int>(std::ranges::find(ranks, whole.rank()) - ranks.begin())),
+        scope_(std::move(scope)) {
+    for (const int rank : ranks) hosts_.push_back(whole.hosts().at(static_cast<std::size_t>(rank)));
+  }
 
   [[nodiscard]] int rank() const override { return rank_; }
-  [[nodiscard]] int size() const override { return 2; }
+  [[nodiscard]] int size() const override { return static_cast<int>(hosts_.size()); }
   [[nodiscard]] std::string local_address() const override { return whole_.local_address(); }
   [[nodiscard]] bool single_host() const override { return whole_.single_host(); }
   [[nodiscard]] const std::vector<std::string>& hosts() const override { return hosts_; }
 
   void barrier() override { all_gather({}); }
   std::vector<std::string> gather(std::string_view mine) override {
-    std::vector<std::string> both = all_gather(mine);
-    if (rank_ != 0) both.clear();
-    return both;
+    std::vector<std::string> all = all_gather(mine);
+    if (rank_ != 0) all.clear();
+    return all;
   }
   std::vector<std::string> all_gather(std::string_view mine) override {
     const std::string key = numbered("gathered") + "/";
     set(key + std::to_string(rank_), mine);
-    return {get(key + "0"), get(key + "1")};
+    std::vector<std::string> all;
+    for (int rank = 0; rank < size(); ++rank) all.push_back(get(key + std::to_string(rank)));
+    return all;
   }
   std::string broadcast(std::string_view mine) override { return all_gather(mine).front(); }
   void set(const std::string& key, std::string_view value) override {
@@ -55,9 +58,10 @@ class TwoRankControlPlane final : public ControlPlane {
 
 }  // namespace
 
-std::unique_ptr<ControlPlane> make_two_rank_control_plane(ControlPlane& whole, int first,
-                                                          int second, std::string scope) {
-  return std::make_unique<TwoRankControlPlane>(whole, first, second, std::move(scope));
+std::unique_ptr<ControlPlane> make_group_control_plane(ControlPlane& whole,
+                                                       std::span<const int> ranks,
+                                                       std::string scope) {
+  return std::make_unique<GroupControlPlane>(whole, ranks, std::move(scope));
 }
 
 }  // namespace mergewise

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -38,6 +39,20 @@ HostList list_hosts(ControlPlane& control, int ranks) {
   // The ranks of a single host may reach each other by any of its addresses.
   return list_hosts(names, control.single_host() ? std::vector<std::string>(names.size())
                                                  : control.all_gather(control.local_address()));
+}
+
+std::vector<std::vector<int>> HostList::ranks_by_host() const {
+  std::vector<std::vector<int>> ranks(names.size());
+  for (std::size_t rank = 0; rank < of_rank.size(); ++rank)
+    ranks[of_rank[rank]].push_back(static_cast<int>(rank));
+  return ranks;
+}
+
+std::optional<int> HostList::ranks_each() const {
+  const std::size_t each = of_rank.size() / names.size();
+  const bool are_equal = std::ranges::all_of(
+      ranks_by_host(), [each](const auto& ranks) { return ranks.size() == each; });
+  return are_equal ? std::optional(static_cast<int>(each)) : std::nullopt;
 }
 
 std::string join_names(const std::vector<std::string>& names) {

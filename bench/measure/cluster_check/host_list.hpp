@@ -5,6 +5,7 @@
 #include "bench/distributed/control/control_plane.hpp"
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,10 @@ struct HostList {
   [[nodiscard]] const std::string& name_of_rank(std::size_t rank) const {
     return names.at(of_rank.at(rank));
   }
+  /// Returns the ranks of each host, in ascending order.
+  [[nodiscard]] std::vector<std::vector<int>> ranks_by_host() const;
+  /// Returns how many ranks each host has, or nothing if they differ in that.
+  [[nodiscard]] std::optional<int> ranks_each() const;
 };
 
 /// Builds the list from each rank's host name and address. Containers on different hosts often

@@ -3,9 +3,9 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
+#include "bench/measure/cluster_check/group_control_plane.hpp"
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/slow_links.hpp"
-#include "bench/measure/cluster_check/two_rank_control_plane.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 
@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <memory>
 
@@ -101,8 +102,8 @@ class RoundRunner {
       const int second = hosts_.first_rank[b];
       if (control_.rank() != first && control_.rank() != second) continue;
       const std::string between = fmt::format("{} and {}", hosts_.names[a], hosts_.names[b]);
-      plane =
-          make_two_rank_control_plane(control_, first, second, fmt::format("{}/{}", scope, first));
+      plane = make_group_control_plane(control_, std::array{first, second},
+                                       fmt::format("{}/{}", scope, first));
       try {
         connection = backend_.connect(*plane, 2, network_, std::nullopt);
         mine.times = probe_pair(backend_.device(), *connection.communicator(), limits_.largest);

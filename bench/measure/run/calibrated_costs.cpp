@@ -16,8 +16,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <functional>
 #include <cmath>
+#include <functional>
 
 namespace mergewise {
 namespace {
@@ -44,17 +44,16 @@ void CalibratedCosts::calibrate(std::vector<CaseSet>& sets, const KeptFits& kept
     return set_of(settings_.config, job, calibrated_shape(),
                   compressors_of(settings_.config, job).front());
   };
-  const RatioSite site{ranks,
-                       [this, first_set](const LoadedWorkload& job) {
-                         return before_waits(first_set(job)).profile;
-                       },
-                       from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0,
-                       [this](const LoadedWorkload& job) { return batch_search(job); },
-                       settings_.config.ratio_rule,
-                       [this, first_set](const LoadedWorkload& job) {
-                         return testbed_.ranks_per_sender(first_set(job));
-                       },
-                       settings_.link_follows_batch()};
+  const RatioSite site{
+      ranks,
+      [this, first_set](const LoadedWorkload& job) { return before_waits(first_set(job)).profile; },
+      from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0,
+      [this](const LoadedWorkload& job) { return batch_search(job); },
+      settings_.config.ratio_rule,
+      [this, first_set](const LoadedWorkload& job) {
+        return testbed_.ranks_per_sender(first_set(job));
+      },
+      settings_.link_follows_batch()};
   const RatioJobs& jobs = fitted_.emplace_back(settings_.workloads, site, kept);
   for (CaseSet& set : sets) {
     if (set.ranks() == ranks) set.job = &jobs.job_of(*set.job);
@@ -229,7 +228,9 @@ bool CalibratedCosts::matches_compute_alone(const Replayer::LayerTimes& times, R
   PreparedPlan alone = replayer != nullptr ? replayer->prepare_compute_alone() : PreparedPlan();
   const Nanoseconds expected =
       settings_.config.accumulation * (times.forward_ns + backward_pass(times));
-  const auto excess = [&] { return ranks.run_block(alone, 1).front() * ranks.balance() / expected - 1; };
+  const auto excess = [&] {
+    return ranks.run_block(alone, 1).front() * ranks.balance() / expected - 1;
+  };
   double off = excess();
   if (off > kTolerance) off = std::min(off, excess());
   if (ranks.interrupted()) throw StoppedBySignal();
@@ -291,9 +292,8 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   const bool only_waits = real && !settings_.on_gpus() && set.shape.running_ranks == 1;
   const ProbedLayers layers =
       only_waits ? ProbedLayers::kRealBesideWaits : probed_layers(real, settings_.on_gpus());
-  const OverlapCosts costs = measure_overlap_costs(ranks, TimeModel(profile),
-                                                   layers, rounds)
-                                 .value_or(OverlapCosts{});
+  const OverlapCosts costs =
+      measure_overlap_costs(ranks, TimeModel(profile), layers, rounds).value_or(OverlapCosts{});
   if (ranks.interrupted()) throw StoppedBySignal();
   return overlaps_[key] = costs;
 }

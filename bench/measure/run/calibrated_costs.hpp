@@ -59,7 +59,7 @@ class CalibratedCosts {
   // By job, network and compressor. With simulated layers, only the compressor matters.
   std::map<std::tuple<const LoadedWorkload*, NetworkName, std::string>, OverlapCosts> overlaps_;
   std::map<std::string, int> decoded_ranks_;  // of each compressor's latest calibration
-  Bytes all_reduce_bytes_ = 0;  // up to which it was calibrated
+  Bytes all_reduce_bytes_ = 0;                // up to which it was calibrated
 };
 
 }  // namespace mergewise

@@ -7,12 +7,12 @@
 #include "bench/measure/run/expected_time.hpp"
 #include "bench/measure/run/plan_sensitivity.hpp"
 #include "bench/measure/run/set_preparer.hpp"
+#include "bench/measure/run/verified_plans.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 #include "kernels/compute/ceilings.hpp"
 
 #include <nlohmann/json.hpp>
-#include "bench/measure/run/verified_plans.hpp"
 
 namespace mergewise {
 namespace {

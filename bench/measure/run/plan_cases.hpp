@@ -4,11 +4,11 @@
 
 #include "bench/loaders/planning.hpp"
 #include "bench/measure/run/set_costs.hpp"
+#include "bench/plan/speed_response.hpp"
 #include "bench/strategies/strategy.hpp"
 
 #include <cstdint>
 #include <functional>
-#include "bench/plan/speed_response.hpp"
 
 namespace mergewise {
 
@@ -33,7 +33,7 @@ struct PlannedStrategy {
   std::optional<OtherPlan> other_plan{};
   std::optional<SweptCase> swept{};
   CommunicationStream stream = CommunicationStream::kCommon;
-  bool was_verified = false;                   ///< in an earlier set
+  bool was_verified = false;                 ///< in an earlier set
   std::vector<SpeedPoint> steps_by_speed{};  ///< on rank 0, if its samples are to be corrected
 
   [[nodiscard]] CaseChoice choice() const {

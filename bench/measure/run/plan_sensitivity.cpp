@@ -77,8 +77,8 @@ void plan_again(PlannedSet& set, const Profile& varied, const char* costs) {
 }  // namespace
 
 void find_other_plans(PlannedSet& set) {
-  // A modeled network's costs are exact.
-  if (set.costs.calibrations.empty() || set.asked.shape.held) return;
+  // A modeled network's costs are exact, and one rank has none.
+  if (set.costs.calibrations.empty() || set.asked.shape.held || set.asked.ranks() == 1) return;
   plan_again(set, at_interval_end(set, &CalibrationPoint::low_ns), "low");
   plan_again(set, at_interval_end(set, &CalibrationPoint::high_ns), "high");
 }

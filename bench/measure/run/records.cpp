@@ -10,7 +10,9 @@
 #include "bench/measure/cluster_check/stragglers.hpp"
 #include "bench/measure/run/stored_costs.hpp"
 #include "bench/plan/messages.hpp"
+#include "bench/plan/unmeasured.hpp"
 #include "bench/result/gpu_flags.hpp"
+#include "bench/result/one_speed.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
@@ -21,7 +23,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include "bench/result/one_speed.hpp"
 #include <ranges>
 
 namespace mergewise {
@@ -106,7 +107,8 @@ void set_flags(CaseRecord& record, bool cut_short) {
 void flag_samples(CaseRecord& record) {
   const Timing& timed = record.timed;
   const auto& samples = timed.corrected ? timed.corrected->samples_ns : timed.samples_ns;
-  if (drifts(split_rounds(samples, timed.block, timed.rounds))) record.outcome.flags.add(Flag::kDrift);
+  if (drifts(split_rounds(samples, timed.block, timed.rounds)))
+    record.outcome.flags.add(Flag::kDrift);
   const std::size_t enough = timed.corrected ? kMinSamplesForInterval : kFewSamples;
   if (!samples.empty() && samples.size() < enough) record.outcome.flags.add(Flag::kFewSamples);
 }
@@ -228,6 +230,14 @@ void set_swept(CaseRecord& record, const SweptCase& swept) {
   record.planned.other_plan.reset();
 }
 
+void note_measured_ranks(CaseRecord& record, const SetRecords& of, const Cluster& cluster,
+                         const MergePlan& plan) {
+  record.job.measured_ranks = measured_ranks_of(cluster);
+  const TimeModel model(as_replayed(of.set.costs.profile));
+  if (!plan.groups.empty() && sends_unmeasured(plan, model, cluster, record.job.ranks))
+    record.outcome.flags.add(Flag::kCostsScaled);
+}
+
 // Returns a record with the fields that are known before anything is measured.
 CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy) {
   const CaseSet& set = of.set.asked;
@@ -260,6 +270,7 @@ CaseRecord planned_record(const SetRecords& of, const PlannedStrategy& strategy)
     record.job.gbps = held->name.gbps;
     record.job.latency_us = held->name.latency_us;
     record.job.one_node = held->one_node;
+    if (held->measured) note_measured_ranks(record, of, *held->measured, strategy.planned.plan);
   }
   if (costs.too_large_to_train) record.outcome.flags.add(Flag::kTooLargeToTrain);
   record.set_plan(strategy.planned.plan);

@@ -4,6 +4,7 @@
 #include "bench/core/error.hpp"
 #include "bench/diagnose/case_diagnosis.hpp"
 #include "bench/distributed/net/host_name.hpp"
+#include "bench/result/one_speed.hpp"
 #include "bench/result/resume.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/verdict/decide.hpp"
@@ -14,7 +15,6 @@
 #include <chrono>
 #include <optional>
 #include <utility>
-#include "bench/result/one_speed.hpp"
 
 namespace mergewise {
 

@@ -49,7 +49,8 @@ void check_stored_costs(const SetRecords& of, std::span<CaseRecord> records) {
   if (!of.set.costs.calibrations.empty() || records.empty()) return;
   // A modeled network's own times hold by definition, unless a case is machine_bound.
   const CaseSet& set = of.set.asked;
-  const bool is_exact = of.settings.names_networks() || (set.shape.held && !set.job->costs.all_reduce);
+  const bool is_exact =
+      of.settings.names_networks() || (set.shape.held && !set.job->costs.all_reduce);
   const bool has_ratio = records.front().set.comm_ratio.has_value();
   std::optional<double> factor = is_exact ? std::optional(1.0) : std::nullopt;
   if (has_ratio && !is_exact) factor = factor_of_ratio(of, records);

@@ -6,10 +6,14 @@
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/loaders/compressor_choice.hpp"
+#include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
+#include "bench/measure/calibration/cluster_file.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
+#include "bench/measure/cluster_check/group_control_plane.hpp"
+#include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/terminal/device_line.hpp"
@@ -39,6 +43,7 @@ constexpr int kMaxPasses = 5;
 constexpr double kLayersPart = 0.2;
 constexpr double kCopiesPart = 0.05;
 constexpr double kOverlapPart = 0.25;
+constexpr double kFirstHostPart = 0.2;
 
 // Returns whether any cost that plans need was measured. A single rank needs no collective, and
 // copies matter only if buckets are copied into a fusion buffer.
@@ -82,7 +87,10 @@ class CalibrationSession {
   [[nodiscard]] bool measure_copies();
   [[nodiscard]] bool measure_compressors(double parts);
   [[nodiscard]] bool measure_collective(Collective collective, Nanoseconds budget);
+  [[nodiscard]] bool measure_first_host(const std::vector<Collective>& collectives);
   [[nodiscard]] bool measure_overlap();
+  [[nodiscard]] std::string cluster_obstacle() const;
+  void write_cluster();
   void keep_calibrations();
   [[nodiscard]] RankGroupCalibrator calibrator();
   void note_left_out(const std::string& what, const MeasuredCosts& measured);
@@ -98,7 +106,10 @@ class CalibrationSession {
   Progress progress_;
   Stamp started_;
   std::unique_ptr<Compute> load_;  // null unless beside_compute is measured
+  NetworkOptions network_;
+  HostList hosts_;
   RankGroup group_;
+  std::vector<Measurement> of_first_host_;
   std::optional<Workload> workload_;  // once its times are known
   CostModel copies_;
   CalibrationRecord record_;
@@ -144,9 +155,10 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   record_.link_gbps = group_.connection.gbps;
   record_.untimed = why_untimed(group_.connection.flags);
   if (record_.untimed) record_.notes.push_back(*record_.untimed);
-  record_.neighbours =
-      survey_neighbours(control_, backend_, network, list_hosts(control_, group_.ranks),
-                        group_.connection, request_.budget_ns, stop_requested);
+  network_ = network;
+  hosts_ = list_hosts(control_, group_.ranks);
+  record_.neighbours = survey_neighbours(control_, backend_, network, hosts_, group_.connection,
+                                         request_.budget_ns, stop_requested);
   return "";
 }
 
@@ -161,6 +173,7 @@ bool CalibrationSession::measure() {
     record_.notes.emplace_back("a single rank communicates nothing: start more with --ranks");
     return true;
   }
+  if (!measure_first_host(collectives)) return false;
   const auto& variants = request_.variants;
   if (std::ranges::contains(variants, CostVariant::kBesideCompute)) {
     make_load();
@@ -172,6 +185,73 @@ bool CalibrationSession::measure() {
     write(false);
   }
   return measure_overlap();
+}
+
+// Returns why these ranks give no cluster file, whatever they measure.
+std::string CalibrationSession::cluster_obstacle() const {
+  if (control_.size() == 1) return "one rank has no network";
+  if (request_.link) return "the link is emulated";
+  if (record_.untimed) return "these times mean nothing";
+  if (!hosts_.ranks_each()) return "the hosts have different numbers of ranks";
+  const bool is_back_to_back = std::ranges::contains(request_.variants, CostVariant::kBackToBack);
+  return is_back_to_back ? "" : "it needs back_to_back among the --variants";
+}
+
+// The cluster file needs the links inside a host too. The other ranks stand by.
+bool CalibrationSession::measure_first_host(const std::vector<Collective>& collectives) {
+  const std::vector<int> ranks = hosts_.ranks_by_host().front();
+  if (!cluster_obstacle().empty() || hosts_.names.size() == 1 || ranks.size() == 1) return true;
+  announce("calibrating the ranks of " + hosts_.names.front());
+  const std::string scope = control_.numbered("first host");
+  std::unique_ptr<ControlPlane> plane;
+  RankGroup host;
+  host.ranks = static_cast<int>(ranks.size());
+  host.grad_dtype = request_.grad_dtype;
+  if (std::ranges::contains(ranks, control_.rank())) {
+    plane = make_group_control_plane(control_, ranks, scope);
+    NetworkOptions tried = network_;
+    tried.connectivity_checked = true;
+    host.connection = backend_.connect(*plane, host.ranks, tried, std::nullopt);
+  }
+  const auto show = [this](const std::string& where, const std::string& detail) {
+    progress_.show(where + " inside a host", detail, left());
+  };
+  RankGroupCalibrator inside(host, control_, backend_, request_.seed,
+                             ThoroughCalibration{{CostVariant::kBackToBack}, nullptr, show},
+                             stop_requested);
+  const Nanoseconds each = kFirstHostPart * left() / static_cast<double>(collectives.size());
+  for (const Collective collective : collectives) {
+    const Bytes parts = collective == Collective::kAllGather ? host.ranks : 1;
+    if (inside.measure(collective, request_.largest / parts, each).stopped) return false;
+  }
+  of_first_host_ = cluster_measurements(host.calibrations, host.ranks);
+  control_.barrier();  // No rank closes the connection while another uses it.
+  return true;
+}
+
+// The file of an earlier calibration must not pass for this one's. It has its backup by now.
+void CalibrationSession::write_cluster() {
+  CalibratedCluster cluster{.device = request_.device,
+                            .hosts = static_cast<int>(hosts_.names.size()),
+                            .ranks_each = hosts_.ranks_each().value_or(0),
+                            .of_all = cluster_measurements(record_.calibrations, control_.size()),
+                            .of_first_host = of_first_host_};
+  record_.cluster_text = cluster_obstacle();
+  if (record_.cluster_text.empty()) record_.cluster_text = missing_rates(cluster);
+  const std::filesystem::path file = cluster_file(request_.out);
+  if (!record_.cluster_text.empty()) {
+    if (std::error_code missing; std::filesystem::is_regular_file(file, missing))
+      std::filesystem::remove(file);
+    return;
+  }
+  if (const std::string gpu = fact_text(*record_.environment, "/gpu/name"); !gpu.empty()) {
+    const std::string id = match_gpu(gpu, accelerators_directory()).id;
+    if (id != gpu) cluster.accelerator = id;
+  }
+  write_file(file, cluster_yaml(cluster, record_.started));
+  record_.cluster = file.string();
+  record_.cluster_text =
+      cluster_summary(cluster) + (cluster.hosts == 2 ? "; three or more hosts extend better" : "");
 }
 
 bool CalibrationSession::measure_overlap() {
@@ -358,7 +438,8 @@ bool CalibrationSession::stopped() {
 void CalibrationSession::write(bool complete) {
   record_.complete = complete;
   if (control_.rank() != 0) return;
-  if (!has_kept_older_files_) back_up_with_timestamp({request_.out, record_file(request_.out)});
+  if (!has_kept_older_files_)
+    back_up_with_timestamp({request_.out, record_file(request_.out), cluster_file(request_.out)});
   has_kept_older_files_ = true;
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
@@ -378,6 +459,7 @@ void CalibrationSession::write(bool complete) {
     write_file(request_.out, to_json(profile).dump(2) + "\n");
     record_.profile = request_.out.string();
   }
+  write_cluster();
   keep_foreign_file(record_file(request_.out));
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
   progress_.erase_line();
@@ -400,6 +482,8 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
   } else {
     fmt::print("Profile: none, it needs a model: --model ID --batch N, or --file MODEL\n");
   }
+  fmt::print("Cluster: {}{}\n", record.cluster.empty() ? "none, since " : record.cluster + ": ",
+             record.cluster_text);
   fmt::print("Record:  {}{}\n", record_file(request.out).string(),
              record.notes.empty() ? "" : " (its `notes` list what was left out)");
 }
@@ -409,6 +493,11 @@ void print(const CalibrationRequest& request, const CalibrationRecord& record) {
 std::filesystem::path record_file(const std::filesystem::path& profile) {
   std::filesystem::path file = profile;
   return file.replace_filename(profile.stem().string() + ".calibration.json");
+}
+
+std::filesystem::path cluster_file(const std::filesystem::path& profile) {
+  std::filesystem::path file = profile;
+  return file.replace_filename(profile.stem().string() + ".cluster.yaml");
 }
 
 ExitCode run_calibration(const CalibrationRequest& request, const RankIdentity& identity,

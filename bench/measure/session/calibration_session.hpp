@@ -46,6 +46,9 @@ struct CalibrationRequest {
 /// "profile.json".
 [[nodiscard]] std::filesystem::path record_file(const std::filesystem::path& profile);
 
+/// Returns the path of its cluster file: "profile.cluster.yaml".
+[[nodiscard]] std::filesystem::path cluster_file(const std::filesystem::path& profile);
+
 /// All ranks must call this. Rank 0 writes the record and the profile after each compressor and
 /// collective, and prints a summary at the end. If a rank fails, the function prints one message
 /// and exits the process with code 3. After a stop signal it writes what is finished and returns

@@ -36,12 +36,20 @@ ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
   const auto control = ControlPlane::connect(
       identity, rendezvous, network, [&](const RankFailure& failure) { shutdown.fail(failure); });
   shutdown.remove_rendezvous_dir(rendezvous);
+  const std::string mismatch =
+      request.cluster ? cluster_mismatch(*request.cluster, list_hosts(*control, control->size()))
+                      : "";
+  if (!mismatch.empty()) {
+    if (identity.rank == 0 || !local_launch) throw InputError(mismatch);
+    return ExitCode::kBadInput;
+  }
   const bool json = request.format == "json";
   const auto print = [&](const std::string& text) {
     std::fputs((json ? text : fit_to_terminal(text)).c_str(), standard_output());
     std::fflush(standard_output());
   };
   CheckSettings settings{request.budget_ns, stop_requested};
+  settings.cluster = request.cluster;
   std::vector<Finding> shown;
   settings.on_hosts = [&](const CheckRecord& record) {
     shown = record.findings;

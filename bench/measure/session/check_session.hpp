@@ -4,8 +4,10 @@
 #pragma once
 
 #include "bench/core/error.hpp"
+#include "bench/cost/cluster.hpp"
 #include "bench/distributed/control/rank.hpp"
 
+#include <optional>
 #include <string>
 
 namespace mergewise {
@@ -14,10 +16,12 @@ struct CheckRequest {
   std::string device = "cpu";
   Nanoseconds budget_ns = 0;
   std::string format = "table";
+  std::optional<Cluster> cluster{};  ///< what the hosts must deliver
 };
 
 /// All ranks must call this, and they return the same exit code. If a rank fails, the function
-/// prints one message and exits the process with code 3.
+/// prints one message and exits the process with code 3. Throws InputError, before it measures
+/// anything, if the cluster file describes other hosts.
 [[nodiscard]] ExitCode run_check(const CheckRequest& request, const RankIdentity& identity,
                                  const Rendezvous& rendezvous, const NetworkOptions& network,
                                  bool local_launch);

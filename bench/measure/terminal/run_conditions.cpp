@@ -281,7 +281,7 @@ std::string job_line(const Result& result, const StrategyVerdict& verdict) {
   return line + ranks_and_hosts(cases) + network + "." + of_ranks +
          predicted_search_sentence(result) + adaptation_sentence(verdict, jobs) +
          rates_sentence(result) + (densities.empty() ? "" : " " + densities) +
-         (verdict.correction.empty() ? "" : " " + verdict.correction) +
+         (verdict.conditions.empty() ? "" : " " + join(verdict.conditions, " ")) +
          (verdict.launches > 1 ? fmt::format(" These are {} launches together.", verdict.launches)
                                : "");
 }

@@ -52,11 +52,11 @@ class MessageCompressor final : public BucketCompressor {
   Communicator& communicator_;
   Compression compression_;
   std::vector<std::size_t> offsets_;
-  DType dtype_;                    // of gradients and means
-  std::uint32_t block_began_ = 0;  // with this iteration
-  std::size_t received_ranks_;     // whose messages a timed step decodes
+  DType dtype_;                               // of gradients and means
+  std::uint32_t block_began_ = 0;             // with this iteration
+  std::size_t received_ranks_;                // whose messages a timed step decodes
   const PlanMessages* filled_for_ = nullptr;  // the plan whose absent ranks `received_` has
-  std::uint32_t filled_in_ = 0;  // the iteration of those messages
+  std::uint32_t filled_in_ = 0;               // the iteration of those messages
   std::unique_ptr<Buffer> state_;
   std::unique_ptr<Buffer> messages_;
   std::unique_ptr<Buffer> received_;        // for all-gathers; all-reduces work in place

@@ -32,7 +32,8 @@ struct BenchmarkCase {
   std::optional<std::size_t> same_plan_as{};
   Nanoseconds predicted_ns = 0;  ///< of a step; 0 if it is unknown
   CommunicationStream stream = CommunicationStream::kCommon;
-  bool was_verified = false;  ///< The same ranks have sent the same messages in an earlier benchmark.
+  bool was_verified =
+      false;  ///< The same ranks have sent the same messages in an earlier benchmark.
 };
 
 struct BenchmarkSettings {
@@ -74,7 +75,7 @@ struct BenchmarkCaseResult {
   std::vector<Nanoseconds> warmup_ns;  ///< per iteration the maximum over ranks
   std::vector<Nanoseconds> samples_ns;
   std::vector<Nanoseconds> forward_ns;  ///< of each sample of real compute, where it is known
-  std::vector<std::size_t> rounds;  ///< the number of samples in each
+  std::vector<std::size_t> rounds;      ///< the number of samples in each
   /// For each round, a bound on what an emulated link added to a step by ending late. That is the
   /// least of any rank, because the others' collectives also wait for the last rank.
   std::vector<Nanoseconds> overruns_ns;

@@ -8,8 +8,8 @@
 
 #include <algorithm>
 #include <functional>
-#include <utility>
 #include <ranges>
+#include <utility>
 
 namespace mergewise {
 namespace {
@@ -138,7 +138,8 @@ std::vector<Nanoseconds> Lockstep::record_block(PreparedPlan& plan, int iteratio
   return longest;
 }
 
-std::vector<Nanoseconds> Lockstep::longest_of(std::vector<Nanoseconds> mine, const PreparedPlan& plan, int iterations) {
+std::vector<Nanoseconds> Lockstep::longest_of(std::vector<Nanoseconds> mine,
+                                              const PreparedPlan& plan, int iterations) {
   if (replayer_ != nullptr) mine.append_range(replayer_->forward_times(plan, iterations));
   auto longest = from_bytes<double>(combine(to_bytes(mine), [iterations](const auto& all) {
     return to_bytes(longest_and_balance(all, iterations));

@@ -72,7 +72,8 @@ class Lockstep {
 
  private:
   [[nodiscard]] Nanoseconds left() const;
-  [[nodiscard]] std::vector<Nanoseconds> longest_of(std::vector<Nanoseconds> mine, const PreparedPlan& plan, int iterations);
+  [[nodiscard]] std::vector<Nanoseconds> longest_of(std::vector<Nanoseconds> mine,
+                                                    const PreparedPlan& plan, int iterations);
 
   ControlPlane& control_;
   Replayer* replayer_;

@@ -235,8 +235,7 @@ class PlanBenchmark {
     }
     while (!active.empty() && !ranks_.interrupted()) {
       std::vector<std::size_t> turns = active;
-      if (settings_.real_compute)
-        turns.push_back(kComputeAlone);
+      if (settings_.real_compute) turns.push_back(kComputeAlone);
       shuffle(turns, random_);
       if (baseline_time() > 0 && ranks_.remaining() < reserve())
         std::ranges::stable_partition(turns,

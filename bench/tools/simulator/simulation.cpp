@@ -3,13 +3,13 @@
 
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
-#include "bench/cost/measured_cluster.hpp"
 #include "bench/cost/two_rounds.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/ddp_order.hpp"
 #include "bench/loaders/plan_file.hpp"
 #include "bench/loaders/planning.hpp"
 #include "bench/plan/messages.hpp"
+#include "bench/plan/unmeasured.hpp"
 #include "bench/result/environment.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/given_plan.hpp"
@@ -128,31 +128,10 @@ bool sends_more(const MergePlan& plan, const TimeModel& model, int ranks) {
              static_cast<double>(model.bytes(0, model.tensor_count()));
 }
 
-// Returns whether the cluster has measurements, but some message's time is extrapolated from them.
-bool sends_unmeasured(const MergePlan& plan, const TimeModel& model, const Scenario& scenario) {
-  if (scenario.network == nullptr || scenario.network->cluster.measurements.empty()) return false;
-  const Cluster& cluster = scenario.network->cluster;
-  const WireFormat& wire = model.wire();
-  // No imported log has several groups that communicate at the same time.
-  if (plan.sharding && plan.sharding->replicas > 1) return true;
-  const auto scaled = [&](Collective collective, Bytes bytes) {
-    return is_scaled(cluster, collective, scenario.ranks, bytes);
-  };
-  if (wire.dense()) {
-    return std::ranges::any_of(messages_of(model, plan), [&](const Message& message) {
-      // The norm's few bytes cost only the latency, which every measurement includes.
-      return message.bytes > kNormBytes && scaled(message.collective, message.input_bytes());
-    });
-  }
-  // nccl-tests has no test of the hierarchical exchange's rounds between nodes.
-  if (is_hierarchical(wire.spec(), cluster, scenario.ranks)) return true;
-  return std::ranges::any_of(plan.groups, [&](const Group& group) {
-    const Bytes message = model.wire_bytes(group.begin, group.end);
-    if (wire.spec().bits == 0) return scaled(model.collective(), message / wire.messages());
-    const Bytes share = share_bytes(wire, message, scenario.ranks);
-    return scaled(Collective::kAllToAll, share * scenario.ranks) ||
-           scaled(Collective::kAllGather, share);
-  });
+// A simulation of a run has its network in the workload.
+const Cluster* measured_cluster_of(const Scenario& scenario) {
+  if (scenario.network != nullptr) return &scenario.network->cluster;
+  return scenario.workload->link ? scenario.workload->link->measured.get() : nullptr;
 }
 
 void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
@@ -179,8 +158,11 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     record.choice.options = std::move(planned.options);
     record.predicted.set_timeline(std::move(planned.timeline));
     if (sends_more(planned.plan, model, scenario.ranks)) record.outcome.flags.add(Flag::kSendsMore);
-    if (sends_unmeasured(planned.plan, model, scenario))
-      record.outcome.flags.add(Flag::kCostsScaled);
+    if (const Cluster* const cluster = measured_cluster_of(scenario)) {
+      record.job.measured_ranks = measured_ranks_of(*cluster);
+      if (sends_unmeasured(planned.plan, model, *cluster, scenario.ranks))
+        record.outcome.flags.add(Flag::kCostsScaled);
+    }
     if (const KernelDevice* gpu = gpu_of(scenario); gpu != nullptr && !scenario.workload->link) {
       check_memory_fit(record, planned.plan, *scenario.workload, *gpu);
     }

@@ -367,6 +367,7 @@ std::vector<NamedNetwork> load_named_networks(const RunConfig& config) {
     // A history keeps its names whether or not other latencies are measured too.
     NamedNetwork own{.name = {.cluster = loaded.nodes, .gbps = loaded.gbps},
                      .gpus_per_node = cluster.gpus_per_node};
+    if (!cluster.measurements.empty()) own.measured = std::make_shared<Cluster>(cluster);
     if (loaded.gbps > 0) own.name.latency_us = cluster.network.alpha_ns / 1e3;
     for (const int ranks : config.ranks) {
       if (ranks > 1) own.costs[ranks] = costs_of(cluster, ranks);

@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/tools/simulator/memory_fit.hpp"
+#include "bench/verdict/extension_text.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -105,8 +106,8 @@ std::string scaled_costs_sentence(SimulatedCases cases) {
   if (count == 0) return "";
   return fmt::format(
       "In {} the costs are scaled: a size, rank count or collective was not measured, "
-      "so it is a formula scaled to the nearest measurement.",
-      counted(count, "case"));
+      "so it is a formula scaled to the nearest measurement. {}",
+      counted(count, "case"), join(extension_sentences(cases), " "));
 }
 
 std::string modeled_costs_sentence(SimulatedCases cases) {

@@ -98,6 +98,8 @@ _VERDICT_COLUMNS = (
     "running_ranks",
     *(column for columns in ESTIMATE_COLUMNS.values() for column in columns),
     "versus_case",
+    "corrected_to_compute_alone_ns",
+    "network_measured_ranks",
 )
 _SCORE_COLUMNS = (
     "file",
@@ -280,6 +282,8 @@ def _facts(case: Case) -> Row:
         "grad_dtype": case.workload.grad_dtype,
         "dense_sent_bytes": all_reduce_bytes(case.workload.bytes, ranks) if ranks and case.workload.bytes else None,
         "comm_ratio": row.comm_ratio,
+        "corrected_to_compute_alone_ns": row.compute_alone_ns if row.corrected else None,
+        "network_measured_ranks": " ".join(map(str, case.measured_ranks)),
         "tuned": row.tuned_text,
         "swept": row.swept_text,
         "compute_slowdown_fraction": row.compute_slowdown,

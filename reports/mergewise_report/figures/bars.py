@@ -43,11 +43,17 @@ def _splits(row):
     return [metrics.parts(case, row.simulated) for case in row.in_launches or (row.case,)]
 
 
+def _compute_alone(row):
+    if row.case.row.corrected:
+        return row.case.row.compute_alone_ns or 0
+    return fmean(case.compute_alone_ns or 0 for case in row.in_launches or (row.case,))
+
+
 def parts(row):
     """(colour, ns) of the parts of a row's bar, as means over the launches. All but compute are scaled to its step."""
     each = [(one.compute_ns, one.tax_ns, one.packing_ns, one.exposed_ns, one.other_ns) for one in _splits(row)]
     compute, *others = map(fmean, zip(*each))
-    compute = min(compute, row.step_ns)
+    compute = min(_compute_alone(row) if row.case.row.corrected else compute, row.step_ns)
     scale = metrics.ratio(row.step_ns - compute, sum(others)) or 0
     return [("compute", compute), *((colour, scale * ns) for colour, ns in zip(("tax", "pack", "exposed", "other"), others))]
 
@@ -122,7 +128,7 @@ def _bar(ax, row, middle, thick, unit):
 
 def _floor(ax, rows, unit, top, step, narrow):
     """A line at the compute that no merging can remove, where the rows agree on it."""
-    alone = [fmean(case.compute_alone_ns or 0 for case in r.in_launches or (r.case,)) for r in rows if r.case.compute_alone_ns is not None]
+    alone = [_compute_alone(r) for r in rows if r.case.compute_alone_ns is not None]
     if not alone or max(alone) > 1.02 * min(alone):
         return
     x = min(alone) / unit[1]

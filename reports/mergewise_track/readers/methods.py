@@ -14,7 +14,12 @@ from mergewise_track.readers.mergewise_details import Profile
 
 
 class Method(IntEnum):
-    """The values of a result's `method`. Each is named for one of its changes."""
+    """The values of a result's `method`. Each is named for one of its changes.
+
+    Before TIMED_OVERLAP, a `breakdown` has the means of two or three further steps. Under FIRST, it counts
+    communication during compression as exposed, a diagnosis has its `stalled_ns` under `exposed_ns`, and the flag
+    `machine_bound` means that the step differed from its prediction by more than 5 %.
+    """
 
     FIRST = 1
     FITTED_LINES = 2
@@ -31,6 +36,7 @@ class Method(IntEnum):
     TIMED_OVERLAP = 13
     OWN_CLOCKS = 14
     EAGER_PACE = 15
+    ONE_SPEED = 16
 
 
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
@@ -55,6 +61,11 @@ def _latest(method: int, changes: dict[Method, object]) -> int:
     return int(max((change for change, holds in changes.items() if holds and change <= method), default=Method.FIRST))
 
 
+def _follows_costs(case: Case) -> bool:
+    by_costs = (*_PLANNED_BY_COSTS, "robust", "priority", "deferred_gather")
+    return case.strategy in by_costs or "tuned" in case.options.values()
+
+
 def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = False) -> int:
     """The aspect is how the case gets its plan."""
     fits_a_line = case.strategy in ("mg_wfbp", "omgs") and has_table and case.options.get("costs") != "table"
@@ -68,6 +79,8 @@ def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = 
         Method.OWN_OPERANDS: times_candidates,  # It also shortened the timing of each candidate.
         # Since then, a search times each candidate once, and real layers and their overlap are timed more briefly.
         Method.TIMED_OVERLAP: case.probes or plans_beside_compute,
+        # Since then, an emulated link is planned with its own costs, and a slowdown must show in most rounds.
+        Method.ONE_SPEED: _follows_costs(case) and (case.link or beside_compute),
     }
     return _latest(method, changes)
 
@@ -78,7 +91,7 @@ def planner_beside_real_layers(case: Case, method: int) -> int:
     QUEUEING added the time that a collective waits behind the layers, and OWN_PRIORITIES counts it only while one runs.
     """
     follows_costs = case.strategy in (*_PLANNED_BY_COSTS, "robust", "priority")
-    follows_queueing = follows_costs or case.strategy == "deferred_gather" or "tuned" in case.options.values()
+    follows_queueing = _follows_costs(case)
     changes: dict[Method, object] = {
         Method.LANGUAGE_LOSS: follows_costs,
         Method.QUEUEING: follows_queueing,
@@ -123,6 +136,8 @@ def work_of(case: Case, result: Result, config: Config, profile: Profile | None)
         Method.OWN_CLOCKS: case.link,
         # It added the traffic of PyTorch's kernels to real layers, and replaced the kernels of sparse messages.
         Method.EAGER_PACE: on_gpus and has_new_kernels,
+        # Since then, a process decodes the messages of all the ranks that it stands for.
+        Method.ONE_SPEED: case.has_stand_ins and case.compressor != "none",
     }
     return _latest(result.method, changes)
 
@@ -176,7 +191,7 @@ def predictor_of(case: Case, result: Result, config: Config) -> int:
     """The aspect is the prediction of a measured step.
 
     OWN_PRIORITIES shortened each collective that starts while no layer of a GPU runs. TIMED_OVERLAP measures the cost
-    of overlap without the forward pass.
+    of overlap without the forward pass. ONE_SPEED takes an emulated link's own costs, and times real layers once.
     """
     # DDP's default has too few of them for that to reach a threshold.
     is_default_ddp = case.strategy == "ddp" and not case.named_options
@@ -184,6 +199,7 @@ def predictor_of(case: Case, result: Result, config: Config) -> int:
     changes: dict[Method, object] = {
         Method.OWN_PRIORITIES: has_queueing and not is_default_ddp,
         Method.TIMED_OVERLAP: config.has_real_gemms,
+        Method.ONE_SPEED: config.has_real_gemms or case.link,
     }
     return _latest(result.method, changes)
 

@@ -249,6 +249,25 @@ def test_two_ranks_share_a_gpu_as_in_the_selftest(hollow, site):
     assert hollow.machine.result()["environment"]["nccl_transport"] == {"network": "Socket", "paths": ["NET"]}
 
 
+# Starts two hosts with two GPUs each, between which NCCL takes its sockets.
+ON_TWO_HOSTS = """
+for rank in 0 1 2 3; do
+  RANK=$rank WORLD_SIZE=4 LOCAL_RANK=$rank SLURMD_NODENAME=n$((rank / 2)) NCCL_HOSTID=n$((rank / 2)) \\
+    "$@" --rendezvous file:. --address 127.0.0.1 &
+done
+wait
+"""
+
+
+def test_check_connects_every_adapter_and_all_ranks_of_two_hosts(hollow):
+    cluster = {"gpus_per_node": 2, "network": {"gbps": 100}, "node": {"gbps": 100}}
+    (hollow.directory / "lab.yaml").write_text(json.dumps(cluster))
+    check = (hollow.machine.program, "check", "--device", "cuda", "--cluster", "./lab.yaml", "--budget", "10m")
+    said = " ".join(hollow.machine.call("sh", "-c", ON_TWO_HOSTS, "sh", *check, **hollow.variables(4)).split())
+    assert "2 pairs of ranks on neighboring hosts exchanged data" in said and "Verdict" in said, said
+    assert all("ncclAllGather" in {call[0] for call in hollow.calls(rank)} for rank in range(4))
+
+
 def test_leave_to_share_a_gpu_slows_no_ranks_that_have_their_own(hollow):
     hollow.run(strategies=["single"], nvswitch=True, NCCL_MULTI_RANK_GPU_ENABLE="1")
     assert hollow.machine.result()["environment"]["nccl_transport"]["paths"] == ["P2P"]

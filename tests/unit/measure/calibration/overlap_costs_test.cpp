@@ -26,6 +26,7 @@ OverlapCosts fitted_to(const OverlapCosts& planted, std::mt19937_64& engine) {
 TEST(OverlapCosts, PlantedCostsAreFoundAndNoiseIsRarelyTakenForAnOverhead) {
   std::mt19937_64 engine(1);
   int false_overheads = 0;
+  int false_slowdowns = 0;
   for (int round = 0; round < 200; ++round) {
     const OverlapCosts found = fitted_to({0.6, 300e3}, engine);
     EXPECT_NEAR(found.slowdown, 0.6, 0.05);
@@ -33,9 +34,11 @@ TEST(OverlapCosts, PlantedCostsAreFoundAndNoiseIsRarelyTakenForAnOverhead) {
     const OverlapCosts none = fitted_to({}, engine);
     EXPECT_LT(none.slowdown, 0.05);
     if (none.bucket_overhead_ns > 0) ++false_overheads;
+    if (none.slowdown > 0) ++false_slowdowns;
   }
   RecordProperty("false_overheads", false_overheads);
   EXPECT_LE(false_overheads, 16);
+  EXPECT_LE(false_slowdowns, 20);
 }
 
 TEST(OverlapCosts, TheSlowdownStaysWithinItsLimits) {

@@ -97,7 +97,7 @@ class RatioJobsTest : public ::testing::Test {
   // A sample takes 10 ms, and 10 fit.
   RatioSite site_{
       2,
-      [this](const LoadedWorkload& job, bool) {
+      [this](const LoadedWorkload& job) {
         return make_profile(job.workload, 2, {CollectiveCost{all_reduce_, {}, {}}, {}, {}});
       },
       true,

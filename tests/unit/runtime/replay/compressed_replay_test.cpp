@@ -96,13 +96,15 @@ std::vector<Case> cases() {
 struct CompressedRig {
   CompressedRig(SharedRankState& shared, int rank, const CompressorSpec& spec,
                 Buffers buffers = Buffers::kSlice, std::unique_ptr<Device> on = make_host_device(),
-                DType dtype = DType::kFloat32)
+                DType dtype = DType::kFloat32, int job_ranks = 1)
       : device(std::move(on)),
         communicator(shared, rank),
         compressor(make_host_stream_compressor(spec)) {
-    replayer = std::make_unique<Replayer>(*device, communicator, compute, tensor_bytes(dtype),
-                                          buffers, Replayer::BucketHook(), Iteration{},
-                                          Compression{compressor.get(), kVectors}, dtype);
+    replayer = std::make_unique<Replayer>(
+        *device, communicator, compute, tensor_bytes(dtype), buffers, Replayer::BucketHook(),
+        Iteration{},
+        Compression{.compressor = compressor.get(), .vectors = kVectors, .job_ranks = job_ranks},
+        dtype);
   }
   [[nodiscard]] PreparedPlan prepare(const std::vector<std::size_t>& ends) const {
     return replayer->prepare(plan_for(compressor->format(), ends));
@@ -132,6 +134,33 @@ void on_ranks(int ranks, const std::function<void(SharedRankState&, int rank)>& 
 class CompressedReplay : public testing::TestWithParam<Case> {};
 class RememberingReplay : public testing::TestWithParam<Case> {};
 class ResidualReplay : public testing::TestWithParam<Case> {};
+
+// The first timed step of one rank decodes its own message, and copies of the one before it.
+TEST_P(CompressedReplay, RanksThatDoNotRunAreDecodedButNotVerified) {
+  const auto means_among = [](int job_ranks) {
+    std::vector<float> means;
+    on_ranks(1, [&](SharedRankState& shared, int rank) {
+      const CompressedRig rig(shared, rank, GetParam().spec, Buffers::kSlice, make_host_device(),
+                              DType::kFloat32, job_ranks);
+      std::vector<Stamp> stamps;
+      for (const auto& ends : kPlans) {
+        auto plan = rig.prepare(ends);
+        EXPECT_NO_THROW(rig.replayer->verify(plan));
+        rig.replayer->run(plan, 1, stamps);
+        means.append_range(std::span(as_floats(rig.replayer->results()), elements()));
+      }
+    });
+    return means;
+  };
+  const std::vector<float> of_many = means_among(13);
+  EXPECT_TRUE(std::ranges::all_of(of_many, [](float mean) { return std::abs(mean) < 100; }));
+  const auto format = make_host_compressor(GetParam().spec);
+  if (format->summed_as()) {
+    EXPECT_EQ(of_many, means_among(1));
+  } else if (GetParam().spec.memory == "residual") {
+    EXPECT_NE(of_many, means_among(2));
+  }
+}
 
 TEST_P(CompressedReplay, EveryMergingGivesWhatTheReferenceSays) {
   // Three ranks: a P-th part of a gradient is no half, and sums of halves are rounded.

@@ -56,14 +56,21 @@ TEST(PlanBenchmark, EveryoneIsVerifiedWarmedUpMeasuredAndSpanned) {
   EXPECT_FALSE(result.interrupted);
 }
 
-TEST(PlanBenchmark, RealComputeRunsAloneInEverySecondRound) {
+TEST(PlanBenchmark, RealComputeRunsAloneInEveryRoundAndEachStepHasItsForwardTime) {
   BenchmarkRig benchmark;
+  EXPECT_TRUE(benchmark.run().cases[0].forward_ns.empty());
   benchmark.settings.real_compute = true;
   const BenchmarkResult result = benchmark.run();
   EXPECT_EQ(result.cases[0].rounds, std::vector<std::size_t>(6, 2));
-  EXPECT_EQ(result.compute_alone_ns.size(), 6U);
-  benchmark.settings.rounds_per_compute_alone = 1;
-  EXPECT_EQ(benchmark.run().compute_alone_ns.size(), 12U);
+  EXPECT_EQ(result.compute_alone_ns.size(), 12U);
+  EXPECT_EQ(result.compute_alone_rounds_ns.size(), 6U);
+  EXPECT_EQ(result.compute_alone_forward_ns.size(), 6U);
+  const BenchmarkCaseResult& measured = result.cases[1];
+  ASSERT_EQ(measured.forward_ns.size(), 12U);
+  for (std::size_t i = 0; i < 12; ++i) {
+    EXPECT_GE(measured.forward_ns[i], 0);
+    EXPECT_LT(measured.forward_ns[i], measured.samples_ns[i]);
+  }
 }
 
 TEST(PlanBenchmark, ACaseWithAnEarlierPlanSharesItsTimelineButNotItsSamples) {
@@ -102,6 +109,13 @@ TEST(PlanBenchmark, LongStepsAreVerifiedAndTimedAndRecordTheirOwnTimeline) {
     recorded.push_back(static_cast<Nanoseconds>(step.end - step.begin));
   EXPECT_EQ(recorded, result.samples_ns);
   EXPECT_EQ(result.breakdown.value().hidden_shares.size(), 6U);
+}
+
+TEST(PlanBenchmark, APlanThatWasVerifiedEarlierIsOnlyTimed) {
+  LongStepRig benchmark;
+  benchmark.cases[0].was_verified = true;
+  EXPECT_TRUE(benchmark.run().cases.at(0).verified);
+  EXPECT_EQ(benchmark.steps, 6);
 }
 
 TEST(PlanBenchmark, FewSamplesGetFurtherStepsForTheTimeline) {

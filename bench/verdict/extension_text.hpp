@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// Says from which measurements the times of a named network are extended.
+#pragma once
+
+#include "bench/result/case_record.hpp"
+
+#include <span>
+#include <string>
+#include <vector>
+
+namespace mergewise {
+
+/// Returns a text for each cluster on which a case has the flag `costs_scaled`. Results before
+/// method 16 do not know the measured ranks, and get none.
+[[nodiscard]] std::vector<std::string> extension_sentences(std::span<const CaseRecord> cases);
+
+}  // namespace mergewise
