@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 out=out/demo
-echo "demo: this compiles Mergewise and measures which merge strategy overlaps best. It takes about 6 minutes on two EPYC cores the first time."
+echo "demo: this compiles Mergewise and measures which merge strategy overlaps best. The first time takes several minutes."
 ci/setup.sh --describe
 ci/setup.sh --packages-only
 source ci/support/background.sh

@@ -46,7 +46,7 @@ if(MERGEWISE_SANITIZE)
   add_compile_options(-fsanitize=${MERGEWISE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${MERGEWISE_SANITIZE})
   if(MERGEWISE_SANITIZE MATCHES fuzzer)
-    # Most comparisons are the sanitizers' own, and tracing them took half of the fuzzers' time.
+    # Most comparisons are the sanitizers' own, and tracing them takes half of the fuzzers' time.
     add_compile_options(-fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls)
   endif()
   # With sanitizers' instrumentation g++ takes the untaken branch of a variant's copy for an uninitialised read.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A run of about ten seconds for regression tests: its costs are pinned, so every run measures the same plans.
+# A run for regression tests: its costs are pinned, so every run measures the same plans.
 #   mergewise run ci                     two local ranks
 #   srun -K -N2 --cpus-per-task=2 mergewise run ci         the network between two hosts
 #   mergewise run ci --device cuda       the GPUs that are there

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Which merge strategy overlaps best, and what compression adds, in under two minutes on two cores:
+# Which merge strategy overlaps best, and what compression adds:
 #   mergewise run demo
 # Two local processes replay DenseNet-121 with simulated compute over an emulated link, about as fast as TCP on 1 Gbit/s Ethernet.
 # Sending the gradients takes 1.5 times as long as the backward pass. Better buckets overlap more of that time, and

@@ -15,9 +15,9 @@
 
 namespace mergewise {
 std::vector<ShippedConfig> shipped_configs() {
-  constexpr std::array kMain{"demo",     "papers_real",         "papers",
-                             "standard", "standard_compressed", "cluster",
-                             "ci",       "quickstart"};
+  constexpr std::array kMain{"demo",    "papers_real", "scaling",
+                             "papers",  "standard",    "standard_compressed",
+                             "cluster", "ci",          "quickstart"};
   std::vector<std::string> ids = yaml_ids(configs_directory(), "config");
   const auto place = [&](const std::string& id) { return std::ranges::find(kMain, id); };
   std::ranges::stable_sort(ids, {}, place);

@@ -57,10 +57,15 @@ Screen predicted_run_screen(std::span<const CaseRecord> cases, const StrategyVer
       first.job.ratio_fit ? ", which is slowed or the layers scaled to reach the ratios" : "",
       densities_text(cases, verdict.rows));
   if (scales) {
-    screen.conditions.job =
-        fmt::format("Jobs: {}{}, as a run would replay them. {} {}", verdict.jobs,
-                    first.job.accelerator.empty() ? "" : " on " + first.job.accelerator,
-                    one_rank_sentence(cases, verdict), densities_text(cases, verdict.rows));
+    const bool has_one_workload = std::ranges::all_of(cases, [&](const CaseRecord& record) {
+      return record.job.model == first.job.model && record.job.batch == first.job.batch;
+    });
+    const bool names_workload = has_one_workload && first.job.batch > 0;
+    screen.conditions.job = fmt::format(
+        "Jobs: {}{}{}, as a run would replay them. {} {}", verdict.jobs,
+        names_workload ? fmt::format(" of {} at batch {}", first.job.model, first.job.batch) : "",
+        first.job.accelerator.empty() ? "" : " on " + first.job.accelerator,
+        one_rank_sentence(cases, verdict), densities_text(cases, verdict.rows));
   }
   screen.conditions.job.erase(screen.conditions.job.find_last_not_of(' ') + 1);
   screen.warnings[Warning::kSkippedJobs] = skipped_jobs_text(cases, verdict);

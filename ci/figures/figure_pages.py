@@ -14,8 +14,10 @@ import paper_jobs
 import papers_ranking
 import real_gemms
 import real_training
+import scaling_figure
 import simulated_parts
 import standard_scores
+import stored_launches
 from figure_runs import DEMO, PROGRAM, Json, RunRejected, check_undisturbed
 from markdown_text import table, wrapped
 from mergewise_report import units
@@ -25,6 +27,7 @@ MEASURING_STEPS = (
     "demo",
     "papers_real",
     "papers_ranking",
+    "scaling",
     "standard",
     "standard_compressed",
     "real_gemms",
@@ -76,14 +79,19 @@ def write(out: Path, root: Path) -> None:
         pages[page] = _filled(root / page, {name: results.pop(name) for name in names if name in results})
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
     for comparison in papers_ranking.COMPARISONS:
-        if record := records.get(comparison.step):
-            launches = papers_ranking.measured_launches(comparison, out)
+        if record := records.get(comparison.study.step):
+            launches = stored_launches.measured(comparison.study, out)
             ranking = f"{papers_ranking.steps_table(comparison, PROGRAM, launches)}\n\n{machine_line(record)}"
             text = pages.get(comparison.page) or (root / comparison.page).read_text(encoding="utf-8")
             pages[comparison.page] = _with_blocks(text, {comparison.part: ranking}, comparison.page)
-            papers_ranking.store(comparison, launches, root)
+            stored_launches.store(comparison.study, launches, root)
             if comparison is papers_ranking.REAL:
-                pages[papers_ranking.SAMPLE_REPORT] = papers_ranking.sample_report(comparison, PROGRAM, launches)
+                pages[papers_ranking.SAMPLE_REPORT] = stored_launches.report_page(comparison.study, PROGRAM, launches)
+    if record := records.get(scaling_figure.STUDY.step):
+        launches = stored_launches.measured(scaling_figure.STUDY, out)
+        caption = f"{scaling_figure.caption(PROGRAM, launches)}\n\n{machine_line(record)}"
+        pages[scaling_figure.PAGE] = _filled(root / scaling_figure.PAGE, {"scaling": caption})
+        stored_launches.store(scaling_figure.STUDY, launches, root)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")

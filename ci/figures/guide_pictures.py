@@ -12,12 +12,12 @@ WIDTH = 1200
 MARGIN = 16
 
 
-def _all_but(selector: str) -> str:
+def all_but(selector: str) -> str:
     """A CSS selector for the parts of a page that are neither inside nor around the selected ones."""
     return f"main :not(:is({selector}), :is({selector}) *, :has({selector}))"
 
 
-def _screenshot(page: Path, target: Path, hidden: str) -> None:
+def screenshot(page: Path, target: Path, hidden: str) -> None:
     output_of(sys.executable, ROOT / "tests/browser/screenshot.py", page, target, "--width", WIDTH, "--hide", hidden)
     with Image.open(target) as shot:
         picture = shot.convert("RGB")
@@ -33,11 +33,11 @@ def _screenshot(page: Path, target: Path, hidden: str) -> None:
 def draw(out: Path, images: Path = ROOT / "docs/images") -> None:
     """The profile's picture stays as it is unless `guide_pages.rewrite` has left its page in `out`."""
     sample = ROOT / "docs/sample-report.html"
-    _screenshot(
+    screenshot(
         sample,
         images / "report.png",
-        _all_but("header.run, header.run + p, .banners, .headline, .strategies") + ", .timelines",
+        all_but("header.run, header.run + p, .banners, .headline, .strategies") + ", .timelines",
     )
-    _screenshot(sample, images / "report-timeline.png", _all_but("figure.timelines"))
+    screenshot(sample, images / "report-timeline.png", all_but("figure.timelines"))
     if (profile := out / "guide/nsight.html").is_file():
-        _screenshot(profile, images / "nsight-timeline.png", _all_but("figure"))
+        screenshot(profile, images / "nsight-timeline.png", all_but("figure"))

@@ -19,7 +19,9 @@ import papers_ranking
 import picture
 import real_gemms
 import real_training
+import scaling_figure
 import standard_runs
+import stored_launches
 from tutorial_page import ROOT, StepFailed
 
 STEPS = (*figure_pages.MEASURING_STEPS, "guide", "write", "gpu_clusters", "picture")
@@ -44,9 +46,10 @@ def main() -> int:
     if options.demo and not (options.demo / "result.json").is_file():
         parser.error(f"--demo: {options.demo} has no result.json: run `mergewise run demo` first")
     out = ROOT / "out/figures"
+    studies = (*(comparison.study for comparison in papers_ranking.COMPARISONS), scaling_figure.STUDY)
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
-        **{own.step: partial(papers_ranking.measure, own, out) for own in papers_ranking.COMPARISONS},
+        **{study.step: partial(stored_launches.measure, study, out) for study in studies},
         "standard": partial(standard_runs.measure_dense, out),
         "standard_compressed": partial(standard_runs.measure, "standard_compressed", out),
         "real_gemms": partial(real_gemms.measure, out),
@@ -78,6 +81,7 @@ def main() -> int:
             else:
                 picture.draw(ROOT / "docs/report.png")
                 guide_pictures.draw(out)
+                scaling_figure.draw(figure_runs.PROGRAM, ROOT)
         except (figure_runs.RunRejected, StepFailed, OSError, subprocess.SubprocessError) as error:
             print(f"figures: {error}", file=sys.stderr)
             print(f"figures: this step changed no page; still to do: {' '.join(steps[index:])}", file=sys.stderr)

@@ -1,46 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the configs that compare the papers, keeps their launches in the repository, and makes their tables."""
+"""Makes the tables of the configs that compare the papers, from their launches."""
 
-import gzip
-import json
-import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-import launches
-from demo_files import report_of, without_this_machine
-from figure_runs import PROGRAM, Json, RunRejected, output_of
+from figure_runs import Json
 from markdown_text import table, wrapped
 from mergewise_report import units
 from mergewise_report.rows import slowdown_remark
+from stored_launches import Study, pooled_verdict
 
 
 class Comparison(NamedTuple):
-    config: str
-    step: str  # of ci/figures.sh
+    study: Study
     page: str
     part: str  # the name of the page's generated part
     compressors: dict[str, str]
     has_real_layers: bool  # Their links are slowed to one ratio for all models.
 
-    @property
-    def stored(self) -> str:
-        return f"docs/measurements/{self.config}"
-
 
 REAL = Comparison(
-    config="papers_real",
-    step="papers_real",
+    study=Study(config="papers_real", step="papers_real"),
     page="README.md",
     part="papers_real",
     compressors={"none": "Uncompressed", "topk": "Top-k of 1 %"},
     has_real_layers=True,
 )
 WAITING = Comparison(
-    config="papers",
-    step="papers_ranking",
+    study=Study(config="papers", step="papers_ranking"),
     page="docs/papers.md",
     part="papers ranking",
     compressors={"none": "Uncompressed", "topk": "Top-k of 0.1 %", "dgc": "DGC of 1 %"},
@@ -64,58 +51,6 @@ STRATEGIES = {
     "single": "one bucket",
 }
 SAMPLE_REPORT = "docs/sample-ranking.html"
-
-
-def measure(comparison: Comparison, out: Path, record: Json) -> None:
-    directory = out / comparison.step
-    launches.measure([PROGRAM, "run", comparison.config], directory, record)
-    for file in sorted(directory.glob("launch-*/result.json")):
-        if (trust := json.loads(file.read_text())["trust"])["level"] == "distrusted":
-            raise RunRejected(f"{file.parent} was disturbed ({trust['text']}): remove it, and repeat this step")
-
-
-def measured_launches(comparison: Comparison, out: Path) -> list[Json]:
-    """Returns the launches without their timelines, which are most of their size."""
-    files = sorted((out / comparison.step).glob("launch-*/result.json"))
-    results = [without_this_machine(json.loads(file.read_text())) for file in files]
-    for result in results:
-        for case in result["cases"]:
-            case.update(spans=[], predicted_spans=[])
-    return results
-
-
-def store(comparison: Comparison, results: list[Json], root: Path) -> None:
-    (root / comparison.stored).mkdir(parents=True, exist_ok=True)
-    for number, result in enumerate(results, 1):
-        text = json.dumps(result, separators=(",", ":"))
-        # Without a time stamp, the same launch gives the same file.
-        (root / comparison.stored / f"launch-{number}.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
-
-
-def stored_launches(comparison: Comparison, root: Path) -> list[Json]:
-    files = sorted((root / comparison.stored).glob("launch-*.json.gz"))
-    return [json.loads(gzip.decompress(file.read_bytes())) for file in files]
-
-
-@contextmanager
-def _ranked(program: Path, results: list[Json]) -> Iterator[tuple[Path, Json]]:
-    """Yields a directory of the launches, and what `rank` concludes from them."""
-    with tempfile.TemporaryDirectory() as directory:
-        for number, result in enumerate(results, 1):
-            launch = Path(directory, f"launch-{number}")
-            launch.mkdir()
-            (launch / "result.json").write_text(json.dumps(result))
-        yield Path(directory), json.loads(output_of(program, "rank", directory, "--json", "--no-report"))["verdict"]
-
-
-def pooled_verdict(program: Path, results: list[Json]) -> Json:
-    with _ranked(program, results) as (_, verdict):
-        return verdict
-
-
-def sample_report(comparison: Comparison, program: Path, results: list[Json]) -> str:
-    with _ranked(program, results) as (directory, _):
-        return report_of(directory, f"out/{comparison.config}")
 
 
 def rows_by_model(verdict: Json, cases: list[Json], compressor: str) -> dict[str, dict[str, Json]]:

@@ -22,6 +22,8 @@ import gpu_clusters  # noqa: E402
 import launches  # noqa: E402
 import papers_ranking  # noqa: E402
 import picture  # noqa: E402
+import scaling_figure  # noqa: E402
+import stored_launches  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
 README = " ".join((ROOT / "README.md").read_text(encoding="utf-8").split())
@@ -85,18 +87,30 @@ def test_the_scores_with_compression_follow_from_the_jobs():
             assert len(changes) == 4 and score == pytest.approx(mean_change(changes), abs=0.11)
 
 
-@pytest.mark.parametrize("comparison", papers_ranking.COMPARISONS, ids=lambda comparison: comparison.config)
+@pytest.mark.parametrize("comparison", papers_ranking.COMPARISONS, ids=lambda comparison: comparison.study.config)
 def test_a_table_of_the_papers_follows_from_its_stored_launches(program, comparison):
     shown, _, machine = generated(comparison.part, comparison.page).rpartition("\n\n")
-    stored = papers_ranking.stored_launches(comparison, ROOT)
+    stored = stored_launches.load(comparison.study, ROOT)
     assert shown == papers_ranking.steps_table(comparison, program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
     assert len(stored) == launches.LAUNCHES and machine.endswith("idle.")
     assert all(result["environment"]["processor"]["model"] in machine for result in stored)
 
 
+def test_the_scaling_figure_has_trusted_launches_in_which_no_low_curve_rises(program):
+    stored = stored_launches.load(scaling_figure.STUDY, ROOT)
+    assert len(stored) == launches.LAUNCHES and all(result["trust"]["level"] != "distrusted" for result in stored)
+    shown = generated("scaling", scaling_figure.PAGE).rpartition("\n\n")[0]
+    assert shown == scaling_figure.caption(program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
+    curves = {}
+    for case, row in zip(stored[0]["cases"], stored_launches.pooled_verdict(program.path, stored)["rows"], strict=True):
+        if case["ranks"] > 1:
+            curves.setdefault((case["cluster"], case["compressor"], case["strategy"]), []).append(row["efficiency"])
+    assert not [curve for curve in curves.values() for a, b in itertools.pairwise(curve) if a + 0.02 < b < 0.9]
+
+
 def test_the_readmes_conclusions_are_those_of_rank(program):
-    stored = papers_ranking.stored_launches(papers_ranking.REAL, ROOT)
-    verdict = papers_ranking.pooled_verdict(program.path, stored)
+    stored = stored_launches.load(papers_ranking.REAL.study, ROOT)
+    verdict = stored_launches.pooled_verdict(program.path, stored)
     dense, sparse = (
         {row["label"]: row for row in score["rows"]} for score in verdict["scores"] if score["comm_ratio"] is None
     )
@@ -121,7 +135,7 @@ def test_the_readmes_conclusions_are_those_of_rank(program):
 
 
 def test_the_validation_has_the_errors_of_the_readmes_launches():
-    stored = papers_ranking.stored_launches(papers_ranking.REAL, ROOT)
+    stored = stored_launches.load(papers_ranking.REAL.study, ROOT)
     errors = [100 * abs(case["prediction_error"]) for result in stored for case in result["cases"]]
     page = " ".join((ROOT / "docs/validation.md").read_text(encoding="utf-8").split())
     assert f"papers_real` is {median(errors):.0f} %, and the largest is {max(errors):.0f} %" in page
@@ -129,7 +143,7 @@ def test_the_validation_has_the_errors_of_the_readmes_launches():
 
 def test_without_slower_layers_mg_wfbp_is_predicted_to_gain_only_on_densenet(program, tmp_path):
     file, quotients = tmp_path / "profile.json", {}
-    for result in papers_ranking.stored_launches(papers_ranking.REAL, ROOT):
+    for result in stored_launches.load(papers_ranking.REAL.study, ROOT):
         for case in result["cases"]:
             if (case["strategy"], case["compressor"]) == ("ddp", "none"):
                 file.write_text(json.dumps(result["profiles"][case["profile"]] | {"slowdown": 0}))

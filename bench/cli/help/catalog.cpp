@@ -37,9 +37,10 @@ constexpr CommandSummary kCommandSummaries[] = {
 constexpr OptionGroup kGroupsOfRun[] = {
     {"What to measure",
      "--model --batch --strategy --bucket-cap-mb --compressor --option --comm-ratio"},
-    {"Where", "--device --ranks --link --accelerator"},
+    {"Where",
+     "--device --ranks --link --cluster --network-gbps --network-latency-us --accelerator"},
     {"How long", "--samples --budget --launches --resume --dry-run"},
-    {"Output", "--out --format --json --verbose --no-report --nvtx --framework"},
+    {"Output", "--out --format --json --verbose --baseline --no-report --nvtx --framework"},
     {"Details of the model",
      "--file --sequence-length --image-size --lora --arithmetic --host --grad-dtype "
      "--accumulation"},

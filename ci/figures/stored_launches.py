@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures a config in trusted launches, keeps them in the repository, and pools them."""
+
+import gzip
+import json
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import launches
+from demo_files import report_of, without_this_machine
+from figure_runs import PROGRAM, Json, RunRejected, output_of
+
+
+class Study(NamedTuple):
+    config: str
+    step: str  # of ci/figures.sh
+
+    @property
+    def stored(self) -> str:
+        return f"docs/measurements/{self.config}"
+
+
+def measure(study: Study, out: Path, record: Json) -> None:
+    directory = out / study.step
+    launches.measure([PROGRAM, "run", study.config], directory, record)
+    for file in sorted(directory.glob("launch-*/result.json")):
+        if (trust := json.loads(file.read_text())["trust"])["level"] == "distrusted":
+            raise RunRejected(f"{file.parent} was disturbed ({trust['text']}): remove it, and repeat this step")
+
+
+def measured(study: Study, out: Path) -> list[Json]:
+    """Returns the launches without their timelines, which are most of their size."""
+    files = sorted((out / study.step).glob("launch-*/result.json"))
+    results = [without_this_machine(json.loads(file.read_text())) for file in files]
+    for result in results:
+        for case in result["cases"]:
+            case.update(spans=[], predicted_spans=[])
+    return results
+
+
+def store(study: Study, results: list[Json], root: Path) -> None:
+    (root / study.stored).mkdir(parents=True, exist_ok=True)
+    for number, result in enumerate(results, 1):
+        text = json.dumps(result, separators=(",", ":"))
+        # Without a time stamp, the same launch gives the same file.
+        (root / study.stored / f"launch-{number}.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
+
+
+def load(study: Study, root: Path) -> list[Json]:
+    files = sorted((root / study.stored).glob("launch-*.json.gz"))
+    return [json.loads(gzip.decompress(file.read_bytes())) for file in files]
+
+
+@contextmanager
+def _ranked(program: Path, results: list[Json]) -> Iterator[tuple[Path, Json]]:
+    """Yields a directory of the launches, and what `rank` concludes from them."""
+    with tempfile.TemporaryDirectory() as directory:
+        for number, result in enumerate(results, 1):
+            launch = Path(directory, f"launch-{number}")
+            launch.mkdir()
+            (launch / "result.json").write_text(json.dumps(result))
+        yield Path(directory), json.loads(output_of(program, "rank", directory, "--json", "--no-report"))["verdict"]
+
+
+def pooled_verdict(program: Path, results: list[Json]) -> Json:
+    with _ranked(program, results) as (_, verdict):
+        return verdict
+
+
+def report_page(study: Study, program: Path, results: list[Json]) -> str:
+    with _ranked(program, results) as (directory, _):
+        return report_of(directory, f"out/{study.config}")
