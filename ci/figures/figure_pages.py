@@ -82,10 +82,12 @@ def write(out: Path, root: Path) -> None:
         if record := records.get(comparison.study.step):
             launches = stored_launches.measured(comparison.study, out)
             ranking = f"{papers_ranking.steps_table(comparison, PROGRAM, launches)}\n\n{machine_line(record)}"
-            text = pages.get(comparison.page) or (root / comparison.page).read_text(encoding="utf-8")
-            pages[comparison.page] = _with_blocks(text, {comparison.part: ranking}, comparison.page)
+            page = papers_ranking.PAGE
+            pages[page] = _with_blocks(pages[page], {comparison.part: ranking}, page)
             stored_launches.store(comparison.study, launches, root)
             if comparison is papers_ranking.REAL:
+                scores = f"{papers_ranking.scores_table(PROGRAM, launches)}\n\n{machine_line(record)}"
+                pages["README.md"] = _filled(root / "README.md", {"scores": scores})
                 pages[papers_ranking.SAMPLE_REPORT] = stored_launches.report_page(comparison.study, PROGRAM, launches)
     if record := records.get(scaling_figure.STUDY.step):
         launches = stored_launches.measured(scaling_figure.STUDY, out)

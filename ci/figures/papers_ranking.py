@@ -13,22 +13,19 @@ from stored_launches import Study, pooled_verdict
 
 class Comparison(NamedTuple):
     study: Study
-    page: str
-    part: str  # the name of the page's generated part
+    part: str  # the name of its generated part of PAGE
     compressors: dict[str, str]
     has_real_layers: bool  # Their links are slowed to one ratio for all models.
 
 
 REAL = Comparison(
     study=Study(config="papers_real", step="papers_real"),
-    page="README.md",
     part="papers_real",
     compressors={"none": "Uncompressed", "topk": "Top-k of 1 %"},
     has_real_layers=True,
 )
 WAITING = Comparison(
     study=Study(config="papers", step="papers_ranking"),
-    page="docs/papers.md",
     part="papers ranking",
     compressors={"none": "Uncompressed", "topk": "Top-k of 0.1 %", "dgc": "DGC of 1 %"},
     has_real_layers=False,
@@ -49,6 +46,12 @@ STRATEGIES = {
     "optimal": "our `optimal`",
     "wfbp": "bucket per tensor",
     "single": "one bucket",
+}
+PAGE = "docs/papers.md"
+FRONT_ROWS = ("ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "robust")
+WARNINGS = {
+    "oversubscribed": "The ranks had more threads than cores, which can cost strategies with many buckets extra time.",
+    "plan_sensitive": "Noise in the calibration can change the buckets, so another launch may measure other ones.",
 }
 SAMPLE_REPORT = "docs/sample-ranking.html"
 
@@ -80,7 +83,7 @@ def _change(row: Json) -> str:
 
 
 def steps_table(comparison: Comparison, program: Path, results: list[Json]) -> str:
-    """Pools the launches into a table of strategies by models. The conditions of their links follow it."""
+    """Pools the launches into a table of strategies by models."""
     verdict, rows = pooled_verdict(program, results), []
     for compressor, title in comparison.compressors.items():
         by_model = rows_by_model(verdict, results[0]["cases"], compressor)
@@ -97,8 +100,26 @@ def steps_table(comparison: Comparison, program: Path, results: list[Json]) -> s
         has_own_ratios = not comparison.has_real_layers and compressor == "none"
         if has_own_ratios:
             rows.append(["*ratio*", *(f"*{row['comm_ratio']:.1f}*" for row in defaults)])
-    text = table(["change [interval] (hidden), in %", *MODELS.values()], rows)
-    return f"{text}\n\n{wrapped(_conditions(verdict, results))}" if comparison.has_real_layers else text
+    return table(["change [interval] (hidden), in %", *MODELS.values()], rows)
+
+
+def scores_table(program: Path, results: list[Json]) -> str:
+    """Pools the launches of REAL into the README's table, and says under which conditions it holds."""
+    verdict = pooled_verdict(program, results)
+    scores = [{row["label"]: row for row in own["rows"]} for own in verdict["scores"] if own["comm_ratio"] is None]
+
+    def cells(row: Json | None) -> list[str]:
+        if row is None:
+            return ["", ""]
+        hidden = f"{100 * row['hidden']:.0f} %"
+        if not (change := row["change"]):
+            return ["baseline", hidden]
+        return [f"{_signed(change['value'])} % ({_signed(change['low'])} to {_signed(change['high'])})", hidden]
+
+    names = {"ddp": "DDP's default", **STRATEGIES}
+    head = ["Strategy", *(cell for title in REAL.compressors.values() for cell in (title, "Hidden"))]
+    rows = [[names[label], *(cell for own in scores for cell in cells(own.get(label)))] for label in FRONT_ROWS]
+    return f"{table(head, rows)}\n\n{wrapped(_conditions(verdict, results))}"
 
 
 def _conditions(verdict: Json, results: list[Json]) -> str:
@@ -112,10 +133,11 @@ def _conditions(verdict: Json, results: list[Json]) -> str:
     latency_ms = max(case["collective_latency_ns"] for case in cases) / 1e6
     ratios = [row["comm_ratio"] for row in verdict["rows"]]
     slowdown = max(row["compute_slowdown"] for row in verdict["rows"] if row["hidden"])
+    flags = {flag for case in cases for flag in case["flags"]}
     return (
         f"The batch is {batch}. The link is slowed to {latency_ms:.1f}{units.NBSP}ms per collective, and to "
         f"{rates('none', 1)}Gbit/s, or {rates('topk', 1000)}Mbit/s with top-k. Sending then takes {min(ratios):.1f} to "
-        f"{max(ratios):.1f} times as long as the backward pass. The same cores also do the sending, so compute is up "
-        f"to {100 * slowdown:.0f}{units.NBSP}% slower, and slower compute hides more (\\*). A `?` marks a share "
-        "that is uncertain by over 5 points."
+        f"{max(ratios):.1f} times as long as the backward pass. Sending uses the same cores, so compute is up to "
+        f"{100 * slowdown:.0f}{units.NBSP}% slower, which raises the hidden shares."
+        + "".join(f" {meaning}" for flag, meaning in WARNINGS.items() if flag in flags)
     )

@@ -43,6 +43,8 @@ def caption(program: Path, results: list[Json]) -> str:
 def draw(program: Path, root: Path) -> None:
     with tempfile.TemporaryDirectory() as directory:
         page = Path(directory, "report.html")
-        page.write_text(stored_launches.report_page(STUDY, program, stored_launches.load(STUDY, root)), encoding="utf-8")
+        page.write_text(
+            stored_launches.report_page(STUDY, program, stored_launches.load(STUDY, root)), encoding="utf-8"
+        )
         for picture, panels in PICTURES.items():
             screenshot(page, root / picture, all_but(panels))

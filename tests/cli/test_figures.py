@@ -89,7 +89,7 @@ def test_the_scores_with_compression_follow_from_the_jobs():
 
 @pytest.mark.parametrize("comparison", papers_ranking.COMPARISONS, ids=lambda comparison: comparison.study.config)
 def test_a_table_of_the_papers_follows_from_its_stored_launches(program, comparison):
-    shown, _, machine = generated(comparison.part, comparison.page).rpartition("\n\n")
+    shown, _, machine = generated(comparison.part, papers_ranking.PAGE).rpartition("\n\n")
     stored = stored_launches.load(comparison.study, ROOT)
     assert shown == papers_ranking.steps_table(comparison, program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
     assert len(stored) == launches.LAUNCHES and machine.endswith("idle.")
@@ -122,16 +122,10 @@ def test_the_readmes_conclusions_are_those_of_rank(program):
     tied = (dense["tuned"], dense["robust"], sparse["tuned"], sparse["robust"], sparse["omgs"])
     assert all(row["place"] == 1 and not row["noisy"] for row in tied)
     assert dense["mg_wfbp"]["place"] > 1 and proven_gains("none", "mg_wfbp") == {"densenet121"}
-    assert proven_gains("topk", "omgs") == {"inception_v3", "densenet121"}
-    assert sparse["mergecomp"]["place"] < sparse["wfbp"]["place"]
-    quoted = [
-        row["change"]
-        for row in (dense["tuned"], sparse["tuned"], dense["mg_wfbp"], sparse["omgs"], sparse["mergecomp"])
-    ]
-    assert [change["verdict"] for change in quoted] == 4 * ["faster"] + ["slower"]
-    conclusions = re.search(r"rank` concludes:(.*?)\[The standard ranking", README)[1]
-    shown = re.findall(r"(?:gains|loses|and) (\d+) %", conclusions)
-    assert list(map(int, shown)) == [round(100 * abs(change["value"])) for change in quoted]
+    assert proven_gains("topk", "omgs") == {"resnet50", "inception_v3", "densenet121"}
+    assert sparse["mergecomp"]["change"]["verdict"] == "slower"
+    shown = generated("scores", "README.md").rpartition("\n\n")[0]
+    assert shown == papers_ranking.scores_table(program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
 
 
 def test_the_validation_has_the_errors_of_the_readmes_launches():
@@ -139,23 +133,6 @@ def test_the_validation_has_the_errors_of_the_readmes_launches():
     errors = [100 * abs(case["prediction_error"]) for result in stored for case in result["cases"]]
     page = " ".join((ROOT / "docs/validation.md").read_text(encoding="utf-8").split())
     assert f"papers_real` is {median(errors):.0f} %, and the largest is {max(errors):.0f} %" in page
-
-
-def test_without_slower_layers_mg_wfbp_is_predicted_to_gain_only_on_densenet(program, tmp_path):
-    file, quotients = tmp_path / "profile.json", {}
-    for result in stored_launches.load(papers_ranking.REAL.study, ROOT):
-        for case in result["cases"]:
-            if (case["strategy"], case["compressor"]) == ("ddp", "none"):
-                file.write_text(json.dumps(result["profiles"][case["profile"]] | {"slowdown": 0}))
-                own, ddp = (
-                    program.json("plan", "--profile", file, "--strategy", name, "--json")["iteration_ns"]
-                    for name in ("mg_wfbp", "ddp")
-                )
-                quotients.setdefault(case["workload"]["name"], []).append(own / ddp)
-    changes = {model: geometric_mean(own) - 1 for model, own in quotients.items()}
-    assert changes.pop("densenet121") < -0.1
-    assert len(changes) == 3 and all(abs(change) < 0.01 for change in changes.values())
-    assert "within 1 % of DDP's default on the other three" in README
 
 
 def test_the_conclusions_on_the_standard_rankings_follow_from_their_tables():

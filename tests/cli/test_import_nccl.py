@@ -182,8 +182,8 @@ def test_what_gives_no_cluster_is_refused_in_one_sentence(imported, texts, optio
 def test_options_give_what_the_logs_lack(imported, simulate):
     bare = re.sub("#  Rank.*\n", "", log())
     _, _, err = imported([bare], "--ranks", 4, "--gpus-per-node", 4, "-o", "bare.yaml")
-    assert "400 Gbit/s per node is assumed" in err and "no built-in accelerator" in err
-    assert "names no accelerator" in simulate(clusters=["bare.yaml"], ranks=[8])[1].stderr
+    assert "the file has no network, and at most 4 ranks" in err and "no built-in accelerator" in err
+    assert "names no accelerator" in simulate(clusters=["bare.yaml"], ranks=[4])[1].stderr
     _, out, err = imported([bare], "--ranks", 4, "--gpus-per-node", 4, "--network-gbps", 25, "--accelerator", "a100")
     assert "gbps: 25}" in out and 'accelerator: "a100"' in out and "note" not in err
 

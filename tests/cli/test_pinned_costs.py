@@ -25,7 +25,12 @@ def test_a_measured_profile_pins_the_costs(program, make_config, tmp_path, monke
         "--collectives",
         "all_reduce",
     )
-    assert [line.split()[0] for line in done.stdout.splitlines()[-3:]] == ["Verdict:", "Profile:", "Record:"]
+    assert [line.split()[0] for line in done.stdout.splitlines()[-4:]] == [
+        "Verdict:",
+        "Profile:",
+        "Cluster:",
+        "Record:",
+    ]
     said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}]), "-v").stdout
     assert "pinned by the profile" in said and "calibrate" not in said
     assert result_of(tmp_path / "out/small")["calibrations"] == []

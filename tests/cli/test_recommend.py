@@ -185,7 +185,7 @@ def test_bad_input_is_one_message(program, arguments, words):
 def test_a_budget_that_one_message_overruns_ends_the_run(program, model):
     done = program.run("recommend", "--ranks", "2", "--file", model, "--link", "2000000,10", "--budget", "1s")
     assert done.returncode == 3
-    for word in ("budget of 1 s", "all_reduce", "larger budget"):
+    for word in ("budget of 1.0 s ran out", "give more with --budget"):
         assert word in done.stderr
     assert done.stderr.count("mergewise:") == 1
 

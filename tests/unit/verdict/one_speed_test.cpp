@@ -162,15 +162,19 @@ TEST_F(OneSpeed, ASlowdownFromOverlapAndASlowerNetworkStayInTheResult) {
     const StrategyVerdict verdict = decide_verdict(cases);
     double kept = 0;
     double planted = 0;
+    double error = 0;
     for (std::size_t i = 0; i < cases.size(); ++i) {
       const double efficiency = verdict.rows[i].efficiency.value.value();
-      EXPECT_NEAR(efficiency, true_efficiency(cases[i], machine),
-                  machine.network_cost > 1 ? 0.06 : 0.01)
-          << i;
+      // Between the two speeds, a case may turn from compute to the network as its limit. The model
+      // does not know the planted cause, so it then misses by a part of that cause.
+      const double miss = std::abs(efficiency - true_efficiency(cases[i], machine));
+      EXPECT_LT(miss, 1 - 1 / (machine.overlap_cost * machine.network_cost)) << i;
+      error += miss;
       kept += true_efficiency(cases[i], {}) - efficiency;
       planted += true_efficiency(cases[i], {}) - true_efficiency(cases[i], machine);
     }
     EXPECT_GT(planted / 90, 0.01);
+    EXPECT_LT(error / 90, 0.01);
     EXPECT_NEAR(kept / planted, 1, 0.1);
   }
 }

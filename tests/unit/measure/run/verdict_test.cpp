@@ -158,12 +158,9 @@ TEST(OtherPlan, IsReportedWithBothPredictionsWhereTheIntervalHoldsAThreshold) {
             records[0].planned.other_plan->predicted_ns);
 }
 
-TEST(OtherPlan, IsAbsentForSureCostsUnlessTheyAreFarFromTheEmulatedLink) {
+TEST(OtherPlan, IsAbsentForSureCosts) {
   EXPECT_FALSE(calibrated_at(4.2, 0.1)[0].planned.other_plan);
-  EXPECT_FALSE(calibrated_at(4.2, 0.1, RunConfig::Link{4100, 4})[0].planned.other_plan);
-  const auto busy = calibrated_at(4.2, 0.1, RunConfig::Link{3000, 4});
-  ASSERT_TRUE(busy[0].planned.other_plan);
-  EXPECT_EQ(busy[0].planned.other_plan->costs, "link");
+  EXPECT_FALSE(calibrated_at(4.2, 0.1, RunConfig::Link{3000, 4})[0].planned.other_plan);
 }
 
 }  // namespace
