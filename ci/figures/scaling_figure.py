@@ -13,8 +13,8 @@ from mergewise_report import units
 STUDY = stored_launches.Study(config="scaling", step="scaling")
 PAGE = "docs/scaling.md"
 PICTURES = {
-    "docs/images/scaling.png": ".scaling [data-extras] > .halves",
-    "docs/images/scaling-uncompressed.png": ".scaling [data-extras] > .halves:first-child",
+    "docs/images/scaling.png": ".halves.thirds",
+    "docs/images/scaling-uncompressed.png": ".halves.thirds:first-child",
 }
 
 
@@ -25,18 +25,17 @@ def caption(program: Path, results: list[Json]) -> str:
         for case, row in zip(results[0]["cases"], verdict["rows"], strict=True)
     }
 
-    def efficiency(cluster: str, strategy: str, *, has_top_k: bool = False) -> str:
-        return f"{100 * rows[cluster, 64, has_top_k, strategy]['efficiency']:.0f}{units.NBSP}%"
+    def efficiency(strategy: str, *, has_top_k: bool = False) -> str:
+        return f"{100 * rows['ethernet_1g', 64, has_top_k, strategy]['efficiency']['value']:.0f}{units.NBSP}%"
 
     (compute_ms,) = {round(row["compute_alone_ns"] / 1e6) for row in verdict["rows"]}
     return wrapped(
         f"The figure pools {len(results)} launches of the first command, and its whiskers are 95 % intervals between "
         f"them. The steps are [corrected to one speed](#one-speed-of-the-machine), at which compute alone takes "
-        f"{compute_ms}{units.NBSP}ms. On 64 ranks at 2.5 Gbit/s, the efficiency is "
-        f"{efficiency('ethernet_2_5g', 'ddp')} with DDP's default, {efficiency('ethernet_2_5g', 'tuned')} with its "
-        f"tuned buckets, and {efficiency('ethernet_2_5g', 'mg_wfbp')} with MG-WFBP. At 1 Gbit/s, DDP's default reaches "
-        f"{efficiency('ethernet_1g', 'ddp')} without compression, and "
-        f"{efficiency('ethernet_1g', 'ddp', has_top_k=True)} with top-k."
+        f"{compute_ms}{units.NBSP}ms. Faster layers would hide less. On 64 ranks at 1 Gbit/s, the efficiency is "
+        f"{efficiency('ddp')} with DDP's default, {efficiency('tuned')} with its tuned buckets, and "
+        f"{efficiency('mg_wfbp')} with MG-WFBP. Top-k raises that of DDP's default to "
+        f"{efficiency('ddp', has_top_k=True)}."
     )
 
 
