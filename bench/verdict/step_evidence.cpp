@@ -75,8 +75,10 @@ Ordering predicted_ordering(Nanoseconds step, Nanoseconds other) {
 StepEvidence::StepEvidence(std::span<const CaseRecord> cases, bool simulated)
     : launches_{cases}, basis_(simulated ? VerdictBasis::kPredicted : VerdictBasis::kMeasured) {}
 
-StepEvidence::StepEvidence(std::vector<std::span<const CaseRecord>> launches)
-    : launches_(std::move(launches)), basis_(VerdictBasis::kLaunches), paired_(launches_) {}
+StepEvidence::StepEvidence(std::vector<std::span<const CaseRecord>> launches, Pooling pooling)
+    : launches_(std::move(launches)), basis_(VerdictBasis::kLaunches) {
+  if (pooling == Pooling::kPairedRounds) paired_.emplace(launches_);
+}
 
 Nanoseconds StepEvidence::step_in(std::size_t launch, std::size_t i) const {
   const CaseRecord& record = launches_[launch][i];
@@ -222,9 +224,10 @@ std::optional<Ratio> StepEvidence::mean_ratio(const CaseList& of, const CaseList
     squares_below += std::pow(std::log(pair.ratio.interval.low / pair.ratio.value), 2);
     squares_above += std::pow(std::log(pair.ratio.interval.high / pair.ratio.value), 2);
   }
-  if (paired_) {
-    const bool is_pair = of.size() == 1 && !(skips_equal_plans && same_plan(of[0], over[0]));
-    const auto margin = is_pair ? paired_->margin(of[0], over[0]) : std::nullopt;
+  if (basis_ == VerdictBasis::kLaunches) {
+    const bool is_pair =
+        paired_ && of.size() == 1 && !(skips_equal_plans && same_plan(of[0], over[0]));
+    const auto margin = is_pair ? paired_.value().margin(of[0], over[0]) : std::nullopt;
     return margin ? with_margin(std::exp(mean(logs)), *margin) : between_launches(logs);
   }
   // The jobs ran one after another, so their errors are independent and add in quadrature.

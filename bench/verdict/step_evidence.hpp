@@ -3,6 +3,7 @@
 // measured once, measured in several launches, or predicted.
 #pragma once
 
+#include "bench/result/pooling.hpp"
 #include "bench/result/result.hpp"
 #include "bench/verdict/paired_launches.hpp"
 
@@ -37,7 +38,8 @@ class StepEvidence {
  public:
   StepEvidence(std::span<const CaseRecord> cases, bool simulated);
   /// There must be at least two launches, and all must have the same cases in the same order.
-  explicit StepEvidence(std::vector<std::span<const CaseRecord>> launches);
+  explicit StepEvidence(std::vector<std::span<const CaseRecord>> launches,
+                        Pooling pooling = Pooling::kPairedRounds);
 
   [[nodiscard]] VerdictBasis basis() const { return basis_; }
   [[nodiscard]] std::size_t launches() const { return launches_.size(); }

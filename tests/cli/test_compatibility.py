@@ -113,9 +113,10 @@ def test_its_launches_are_pooled_by_the_page_and_by_rank(program: Any, tmp_path:
     steps = [statistics.geometric_mean(case["medians_ns"]) for case in then]
     page = page_of(file)
     assert "pool 2 launches" in page and all(f"{step / 1e6:.2f} ms" in page for step in steps)
+    shown = program.json("report", file, "--json")
     now = program.json("rank", file.parent, "--json")
     assert [case["medians_ns"] for case in now["cases"]] == [case["medians_ns"] for case in then]
-    ranked = {row["case"]: row["step_ns"] for ranking in now["verdict"]["rankings"] for row in ranking["rows"]}
+    ranked = {row["case"]: row["step_ns"] for ranking in shown["verdict"]["rankings"] for row in ranking["rows"]}
     assert ranked == pytest.approx(dict(enumerate(steps)))
 
 
@@ -125,7 +126,7 @@ def test_verdicts_ordered_plans_and_run_ids_are_read_as_stored(program: Any, tmp
     assert "pool 3 launches" in page_of(launches / "launches.json")
     assert program.json("report", launches / "launch-1", "--format", "json")["verdict"] == then["verdict"]
     pooled = json.loads((launches / "launches.json").read_text())["verdict"]["rankings"][0]["rows"]
-    rows = program.json("rank", launches, "--json")["verdict"]["rankings"][0]["rows"]
+    rows = program.json("report", launches, "--json")["verdict"]["rankings"][0]["rows"]
     assert [(row["label"], row["step_ns"]) for row in rows] == [(row["label"], row["step_ns"]) for row in pooled]
 
     again = program.json("run", launches / "launch-1/result.json", "--samples", 1, "--out", tmp_path, "--json")
@@ -210,7 +211,7 @@ def test_split_plans_and_a_sweep_on_a_slowed_link_keep_their_verdict(program: An
             assert (own["label"], int(own["place"]), own["needs"]) == (row["label"], row["place"], row["needs"])
             assert float(own["step_ns"]) == pytest.approx(row["step_ns"])
     pooled = with_fair_places(json.loads((launches / "launches.json").read_text())["verdict"])
-    assert without_rows(program.json("rank", launches, "--json")["verdict"]) == without_rows(pooled)
+    assert without_rows(program.json("report", launches, "--json")["verdict"]) == without_rows(pooled)
 
     again = program.json("run", launches / "launch-1/result.json", "--samples", 1, "--out", tmp_path, "--json")
     assert [case["plan"] for case in again["cases"]] == [case["plan"] for case in then["cases"]]

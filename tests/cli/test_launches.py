@@ -35,14 +35,17 @@ def test_the_intervals_of_three_launches_are_those_between_them(program: Any, ma
     ]
     logs = [math.log(launch[2] / launch[1]) for launch in medians]
     middle, margin = statistics.mean(logs), STUDENT_2 * statistics.stdev(logs) / math.sqrt(3)
-    (ranking,) = pooled["verdict"]["rankings"]
+    assert program.json("rank", tmp_path, "--json") == pooled == program.json("report", tmp_path, "--json")
+    # tests/unit/verdict/paired_launches_test.cpp has the intervals of paired rounds. Those of medians have a formula.
+    assert pooled.pop("paired_rounds")
+    (tmp_path / "launches.json").write_text(json.dumps(pooled))
+    (ranking,) = program.json("report", tmp_path, "--json")["verdict"]["rankings"]
     wfbp = next(row for row in ranking["rows"] if row["label"] == "wfbp")
     assert (pooled["verdict"]["basis"], ranking["baseline"]) == ("launches", 1)
     assert wfbp["step_ns"] == pytest.approx(statistics.geometric_mean(launch[2] for launch in medians))
     assert [1 + wfbp["change"][key] for key in ("low", "value", "high")] == pytest.approx(
         [math.exp(middle + side * margin) for side in (-1, 0, 1)], rel=1e-4
     )
-    assert program.json("rank", tmp_path, "--json") == pooled
 
 
 def test_a_stopped_second_run_leaves_the_finished_one(program: Any, make_config: Any, tmp_path: Path) -> None:

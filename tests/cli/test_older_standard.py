@@ -42,12 +42,15 @@ def test_a_ranking_is_shown_as_stored(program: Any, stored: Path, name: str) -> 
         assert row["label"] in page
 
 
-def test_its_launches_are_ranked_with_the_same_steps(program: Any, stored: Path) -> None:
+def test_its_launches_keep_their_steps_until_rank_pairs_their_rounds(program: Any, stored: Path) -> None:
     def steps(launches: dict[str, Any]) -> dict[int, float]:
         return {row["case"]: row["step_ns"] for ranking in launches["verdict"]["rankings"] for row in ranking["rows"]}
 
     then = json.loads((stored / "launches/launches.json").read_text())
-    assert steps(program.json("rank", stored / "launches", "--json")) == pytest.approx(steps(then))
+    assert steps(program.json("report", stored / "launches", "--json")) == pytest.approx(steps(then))
+    now = program.json("rank", stored / "launches", "--json")
+    assert now["paired_rounds"] and steps(then) != steps(now) == pytest.approx(steps(then), rel=0.005)
+    assert program.json("report", stored / "launches", "--json") == now
 
 
 def test_a_split_plan_is_read_as_saved(program: Any, stored: Path) -> None:

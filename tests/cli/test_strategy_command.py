@@ -90,7 +90,10 @@ def test_a_rule_that_splits_a_bucket_is_measured(program, make_config, keys):
     assert {(case["status"], case["verified"], len(case["plan"]["sends"])) for case in cases_of()} == {("ok", True, 4)}
     assert program.run("run", make_config(strategies=["ddp"], **keys), "-o", "plain").returncode == 0
     done = program.run("run", "plain/result.json", "--strategy-command", "mine=cat plan.json", COLUMNS="400")
-    assert done.returncode == 3 and "run the config with this command" in done.stdout, done.stdout
+    if "link" in keys:  # The profile of an emulated link has the costs of every collective.
+        assert done.returncode == 0, done.stderr
+    else:
+        assert done.returncode == 3 and "run the config with this command" in done.stdout, done.stdout
 
 
 def test_it_can_call_mergewise_from_a_local_rank(program, make_config):
