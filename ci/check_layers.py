@@ -73,7 +73,7 @@ ALLOWED = {
     ],
     LAUNCH: [*PLANNING, NET, CONTROL, "bench/loaders", RESULT],
     BACKEND: ["bench/core", "bench/config", "bench/plan", "workloads", *REPLAYING, "bench/loaders", RESULT],
-    CLUSTER_CHECK: ["bench/core", "bench/stats", *REPLAYING, RESULT, BACKEND],
+    CLUSTER_CHECK: ["bench/core", "bench/stats", "bench/cost", *REPLAYING, RESULT, BACKEND],
     CALIBRATION: [
         "bench/core", "bench/stats", "bench/cost", "bench/plan", *REPLAYING, "bench/loaders", RESULT, BACKEND,
         CLUSTER_CHECK, TIMING, "bench/config/json_member.hpp", "bench/config/run_config.hpp",

@@ -104,7 +104,8 @@ def test_the_scaling_figure_has_trusted_launches_in_which_no_low_curve_rises(pro
     curves = {}
     for case, row in zip(stored[0]["cases"], stored_launches.pooled_verdict(program.path, stored)["rows"], strict=True):
         if case["ranks"] > 1:
-            curves.setdefault((case["cluster"], case["compressor"], case["strategy"]), []).append(row["efficiency"]["value"])
+            name = case["cluster"], case["compressor"], case["strategy"]
+            curves.setdefault(name, []).append(row["efficiency"]["value"])
     assert not [curve for curve in curves.values() for a, b in itertools.pairwise(curve) if a + 0.02 < b < 0.9]
 
 

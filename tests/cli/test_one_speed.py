@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real layers on a modeled network are corrected to one speed of the machine, and a ratio is that of the timed steps."""
+"""Real layers on a modeled network are corrected to one speed, and a ratio is that of the timed steps."""
 
 import csv
 import io

@@ -53,7 +53,8 @@ void connect_all(CheckRecord& record, ControlPlane& control, Backend& backend,
                  const NetworkOptions& network) {
   control.set_phase("connecting all ranks");
   const Connection all = backend.connect(control, control.size(), network, std::nullopt);
-  check_sum(backend.device(), *all.communicator());
+  record.has_checked_sum = !all.flags.has(Flag::kVirtualClock);
+  if (record.has_checked_sum) check_sum(backend.device(), *all.communicator());
   record.untimed = why_untimed(all.flags);
   const auto libraries = control.gather(all.communicator()->library());
   for (std::size_t rank = 0; rank < libraries.size(); ++rank) {

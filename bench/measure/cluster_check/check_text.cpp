@@ -191,7 +191,8 @@ std::string links_text(const CheckRecord& record) {
   const std::string library = fact_text(record.ranks.front(), "/library");
   if (library.empty()) return "";
   const std::string text =
-      fmt::format("All ranks are connected, and a test all-reduce gave the right sum ({}).\n{}{}{}",
+      fmt::format("All ranks are connected{} ({}).\n{}{}{}",
+                  record.has_checked_sum ? ", and a test all-reduce gave the right sum" : "",
                   library, transport_line(record), gpu_pairs_line(record), adapters_line(record));
   if (record.hosts.names.size() < 2 && record.gpu_pairs_tested == 0)
     return text + "A single host has no links to measure.\n";

@@ -95,6 +95,11 @@ bool RatioJobs::refit_link(const LoadedWorkload& job, Nanoseconds backward_ns) {
   const bool may_change = own != jobs_.end() && !own->is_kept && own->chosen.fit.by_batch &&
                           (site_.link_follows_batch || site_.rule.min_backward_ns > 0);
   if (!may_change || own->backward_ns == backward_ns) return false;
+  // A link at its own rate represents a training and gets advice, which is worth a small miss.
+  constexpr double kBearableMiss = 0.1;
+  const double miss =
+      own->chosen.fit.requested * backward_ns / link_of(*own).terms.all_reduce_ns - 1;
+  if (!changes_link_rate(own->chosen.fit) && std::abs(miss) < kBearableMiss) return false;
   own->backward_ns = backward_ns;
   own->chosen.fit.slowed.reset();
   const auto [terms, latency_only] = link_of(*own);

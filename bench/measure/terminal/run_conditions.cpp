@@ -6,6 +6,7 @@
 #include "bench/core/text.hpp"
 #include "bench/cost/cluster.hpp"
 #include "bench/distributed/control/placement.hpp"
+#include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/plan/min_latency.hpp"
 #include "bench/result/case_labels.hpp"

@@ -241,8 +241,10 @@ def test_a_gpu_that_waits_is_distrusted_and_gets_no_advice_that_rests_on_its_hos
 def test_the_load_beside_a_calibration_has_gemms_of_about_150_us(machine, gpu, arithmetic, edge):
     (machine.directory / "cubes.c").write_text(PRINT_CUBES)
     machine.call("cc", "-shared", "-fPIC", "cubes.c", "-o", "cubes.so")
-    output = machine.run(
-        **SMALL | {"compute": {"mode": "gemm", "precision": arithmetic}}, PTX_CLOCK=gpu, LD_PRELOAD="./cubes.so"
+    job = ("--model", "resnet18", "--batch", 64, "--arithmetic", arithmetic, "--device", "cuda", "--ranks", 2)
+    briefly = ("--collectives", "all_reduce", "--variants", "beside_compute", "--largest", "64KiB", "--budget", "20s")
+    output = machine.call(
+        machine.program, "calibrate", *job, *briefly, PTX_GPUS="2", PTX_CLOCK=gpu, LD_PRELOAD="./cubes.so"
     )
     _, fitted = re.findall(r"cube of (\d+)", output)
     assert int(fitted) == pytest.approx(edge, abs=128)
