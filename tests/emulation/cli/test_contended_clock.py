@@ -5,6 +5,7 @@ All times here are modeled. They test the benchmark's logic, and predict no GPU.
 """
 
 import json
+from statistics import fmean
 
 import pytest
 import yaml
@@ -64,8 +65,9 @@ def repeat(run, machine):
 
 
 def steps(result):
+    """Means, since Megatron's steps take one of two times 2 % apart, between which their median jumps."""
     rows = zip(result["verdict"]["rows"], result["cases"], strict=True)
-    return {row["label"]: case["summary"]["median_ns"] for row, case in rows}
+    return {row["label"]: fmean(case["samples_ns"]) for row, case in rows}
 
 
 def changes(result):

@@ -7,6 +7,8 @@ import shutil
 import sys
 
 import pytest
+from hollow import clock_variables
+from needs import BUILD
 from processes import ROOT
 
 LINK = {"a_us": 20, "gbps": 400, "ranks": 8}
@@ -28,9 +30,7 @@ int cublasGemmEx(P handle, int a_order, int b_order, int m, int n, int k, P alph
                  int b_type, int ldb, P beta, P c, int c_type, int ldc, int compute, int algorithm) {
   static Gemm* mock;
   static int last;
-  Dl_info caller;
-  if (!mock && dladdr(__builtin_return_address(0), &caller))
-    mock = dlsym(dlopen(caller.dli_fname, RTLD_NOW | RTLD_NOLOAD), "cublasGemmEx");
+  if (!mock) mock = dlsym(RTLD_NEXT, "cublasGemmEx");
   if (m == n && n == k && m != last) fprintf(stderr, "cube of %d ", last = m);
   return mock(handle, a_order, b_order, m, n, k, alpha, a, a_type, lda, b, b_type, ldb, beta, c, c_type, ldc, compute,
               algorithm);
@@ -241,13 +241,12 @@ def test_a_gpu_that_waits_is_distrusted_and_gets_no_advice_that_rests_on_its_hos
 def test_the_load_beside_a_calibration_has_gemms_of_about_150_us(machine, gpu, arithmetic, edge):
     (machine.directory / "cubes.c").write_text(PRINT_CUBES)
     machine.call("cc", "-shared", "-fPIC", "cubes.c", "-o", "cubes.so")
-    job = ("--model", "resnet18", "--batch", 64, "--arithmetic", arithmetic, "--device", "cuda", "--ranks", 2)
+    job = ("--model", "resnet18", "--batch", 64, "--arithmetic", arithmetic, "--device", "cuda")
     briefly = ("--collectives", "all_reduce", "--variants", "beside_compute", "--largest", "64KiB", "--budget", "20s")
-    output = machine.call(
-        machine.program, "calibrate", *job, *briefly, PTX_GPUS="2", PTX_CLOCK=gpu, LD_PRELOAD="./cubes.so"
-    )
-    _, fitted = re.findall(r"cube of (\d+)", output)
-    assert int(fitted) == pytest.approx(edge, abs=128)
+    variables = clock_variables(BUILD, machine.directory, 2, gpu)
+    variables["LD_PRELOAD"] = f"./cubes.so {variables['LD_PRELOAD']}"
+    output = machine.call(BUILD / "bin/mergewise", "calibrate", *job, *briefly, **variables)
+    assert int(re.findall(r"cube of (\d+)", output)[-1]) == pytest.approx(edge, abs=128)
 
 
 def test_compare_does_not_mix_virtual_and_real_times(machine):
