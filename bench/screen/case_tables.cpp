@@ -41,7 +41,9 @@ std::optional<CaseStep> step_of(const StepEvidence& evidence, const StrategyVerd
 }
 
 Term step_term(const StrategyVerdict& verdict) {
-  return verdict.launches > 1 ? Term::kStepOfLaunches : Term::kStep;
+  if (verdict.launches > 1) return Term::kStepOfLaunches;
+  return std::ranges::any_of(verdict.rows, &CaseRow::is_corrected) ? Term::kCorrectedStep
+                                                                   : Term::kStep;
 }
 
 std::string step_margin(const CaseStep& step, Nanoseconds scale) {

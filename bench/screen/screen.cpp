@@ -23,6 +23,9 @@ const char* meaning_of(Term term) {
              "backward pass";
     case Term::kStep:
       return "step: the median; +/- is its 95 % interval in this launch";
+    case Term::kCorrectedStep:
+      return "step: a trimmed mean at one speed of the machine; +/- is its 95 % interval in this "
+             "launch";
     case Term::kStepOfLaunches:
       return "step: the geometric mean of the launches; +/- is the 95 % interval between them";
     case Term::kScore:

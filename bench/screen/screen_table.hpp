@@ -15,6 +15,7 @@ enum class Term {
   kRatio,
   kRatioOfCompressed,
   kStep,
+  kCorrectedStep,
   kStepOfLaunches,
   kScore,
   kScoreInterval,
