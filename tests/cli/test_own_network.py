@@ -109,9 +109,9 @@ def test_a_file_of_other_hosts_is_refused_before_anything_is_measured(program: A
 
 @pytest.mark.extended
 def test_a_host_that_is_slower_than_the_calibration_is_blamed_alone(program: Any) -> None:
-    code, printed = on_hosts(program, 2, "calibrate", *BRIEFLY, "--budget", "15s", "-o", "lab.json")
+    code, printed = on_hosts(program, 3, "calibrate", *BRIEFLY, "--budget", "20s", "-o", "lab.json")
     assert code == 0
-    assert "2 hosts of 1 rank, bus bandwidth 0.01" in printed
+    assert "3 hosts of 1 rank, bus bandwidth 0.01" in printed
     code, printed = on_hosts(program, 3, "check", "--cluster", "./lab.cluster.yaml", "--json", mbit_of_n1=60)
     record = json.loads(printed)
     validator("check").validate(record)
