@@ -243,7 +243,7 @@ def test_the_diagram_of_buckets_shows_the_planners_times(program: Program, tmp_p
 
 @pytest.mark.parametrize("page", ["README.md", "docs/advice.md", "docs/troubleshooting.md"])
 def test_the_example_jobs_get_advice(program: Program, tmp_path: Path, page: str) -> None:
-    jobs = re.findall(r"(?m)^mergewise (simulate .*)", (ROOT / page).read_text().replace("\\\n", ""))
+    jobs = re.findall(r"(?m)^ *mergewise (simulate .*)", (ROOT / page).read_text().replace("\\\n", ""))
     assert jobs
     for job in jobs:
         settings = program.json(*job.split(), "--no-report", "--out", tmp_path, "--json")["advice"]["settings"]
