@@ -38,7 +38,7 @@ trap 'signaled=yes; failed' TERM
 # --wait=0 lets rank 0 write its files after the other ranks have exited.
 launch() { srun -K --wait=0 --cpus-per-task=2 "$@" --rendezvous "file:$out" || failed; }
 
-# CLUSTER=FILE holds the nodes against that cluster file. The night is measured even if they deliver less.
+# CLUSTER=FILE checks the nodes against that cluster file. The night is measured even if they deliver less.
 checked=0
 if [ -n "${CLUSTER:-}" ]; then
   srun -K --wait=0 --cpus-per-task=2 mergewise check --device "${DEVICE:-cuda}" --cluster "$CLUSTER" \

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`calibrate` writes a cluster file, `run` extends it and says so, and `check` holds hosts against it."""
+"""`calibrate` writes a cluster file, `run` extends it and says so, and `check` compares hosts with it."""
 
 import csv
 import io

@@ -93,7 +93,7 @@ void compare_hosts(CheckRecord& record) {
 }
 
 // Emulated GPUs only show that the tests work.
-void hold_against_cluster(CheckRecord& record, ControlPlane& control, Backend& backend,
+void compare_with_cluster(CheckRecord& record, ControlPlane& control, Backend& backend,
                           const NetworkOptions& network, const CheckSettings& settings,
                           Stamp begin) {
   const auto run = [&](std::vector<BusTest> tests) {
@@ -183,7 +183,7 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     NetworkOptions tried = network;
     tried.connectivity_checked = true;
     connect_all(record, control, backend, tried);
-    if (settings.cluster) hold_against_cluster(record, control, backend, tried, settings, begin);
+    if (settings.cluster) compare_with_cluster(record, control, backend, tried, settings, begin);
     survey_all(record, control, backend, network, settings, begin);
     if (settings.cluster)
       add_findings(record, bandwidth_findings(record.bandwidths, *settings.cluster, record.hosts,

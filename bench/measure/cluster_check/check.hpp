@@ -29,7 +29,7 @@ struct CheckRecord {
   std::size_t gpu_pairs_tested = 0;
   std::vector<AdapterRate> adapters;     ///< from every rank to another host; empty likewise
   std::size_t adapter_pairs_tested = 0;  ///< 0 if each host has one rank, whose link is its host's
-  std::string cluster;                   ///< the name of the file that the hosts were held against
+  std::string cluster;                   ///< the name of the file that the hosts were compared with
   std::vector<Bandwidth> bandwidths;     ///< of that comparison; empty likewise
   bool has_checked_sum = false;          ///< A GPU with a virtual clock computes none.
   std::optional<std::string> untimed;    ///< why the times are meaningless

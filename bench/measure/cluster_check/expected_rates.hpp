@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Holds hosts against a cluster file: it chooses the tests, and blames what delivers too little.
+// Checks hosts against a cluster file: it chooses the tests, and blames what delivers too little.
 #pragma once
 
 #include "bench/cost/cluster.hpp"
