@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/cost/measured_cluster.hpp"
 
+#include "bench/cost/wire.hpp"
+
 #include <algorithm>
 #include <cmath>
 #include <set>
@@ -23,7 +25,7 @@ const CostModel& model_in(const CollectiveCosts& costs, Collective collective) {
 
 // Messages of different collectives and rank counts compare by the size of the whole buffer.
 double whole_per_byte(Collective collective, int ranks) {
-  return collective == Collective::kAllGather ? ranks : 1;
+  return static_cast<double>(buffer_factor(collective, ranks));
 }
 
 std::optional<Collective> other_half(Collective collective) {

@@ -68,4 +68,9 @@ class WireFormat {
 /// an all-to-all. It is P-1 for an all-gather, whose input is one rank's contribution.
 [[nodiscard]] double bus_factor(Collective collective, int ranks);
 
+/// Returns the bytes of a collective's whole buffer per byte of its input.
+[[nodiscard]] constexpr Bytes buffer_factor(Collective collective, int ranks) {
+  return collective == Collective::kAllGather ? ranks : 1;
+}
+
 }  // namespace mergewise

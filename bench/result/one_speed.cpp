@@ -2,6 +2,7 @@
 #include "bench/result/one_speed.hpp"
 
 #include "bench/core/median.hpp"
+#include "bench/result/stated_rounds.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/student.hpp"
 #include "bench/stats/trimmed_mean.hpp"
@@ -65,12 +66,10 @@ std::vector<Nanoseconds> speeds_of(const CaseRecord& record, const SpeedGroup& g
 
 // The samples of a block vary together, so rounds are the evidence where there are enough of them.
 std::vector<double> independent_logs(const Timing& timed) {
-  const std::vector<Nanoseconds>& samples = timed.corrected.value().samples_ns;
-  SampleRounds rounds = split_rounds(samples, timed.block, timed.rounds);
-  if (rounds.size() < kMinPairedRounds) rounds = split_rounds(samples, 1);
-  std::vector<double> logs;
-  for (const auto round : rounds) logs.push_back(std::log(std::max(median(round), 1.0)));
-  return logs;
+  SampleRounds rounds = stated_rounds(timed);
+  if (rounds.size() < kMinPairedRounds)
+    rounds = split_rounds(timed.corrected.value().samples_ns, 1);
+  return log_medians(rounds);
 }
 
 // Returns the square of the share by which the step follows a change of the speed.
@@ -91,14 +90,14 @@ void set_steps(const std::vector<CaseRecord*>& cases) {
   double squares = 0;
   double weights = 0;
   std::size_t all_degrees = 0;
+  std::vector<std::vector<double>> all_logs;
   for (const CaseRecord* record : cases) {
-    const std::vector<double> logs = independent_logs(record->timed);
+    const std::vector<double>& logs = all_logs.emplace_back(independent_logs(record->timed));
     squares += variance_of(logs) * static_cast<double>(logs.size() - 1);
     weights += noise_weight(*record) * static_cast<double>(logs.size() - 1);
     all_degrees += logs.size() - 1;
   }
-  for (CaseRecord* record : cases) {
-    const std::vector<double> logs = independent_logs(record->timed);
+  for (const auto [record, logs] : std::views::zip(cases, all_logs)) {
     CorrectedSteps& corrected = record->timed.corrected.value();
     corrected.step_ns = std::exp(trimmed_mean(logs).value);
     const std::size_t own_degrees = logs.size() - 1;

@@ -2,6 +2,7 @@
 #include "bench/verdict/paired_launches.hpp"
 
 #include "bench/core/median.hpp"
+#include "bench/result/stated_rounds.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/student.hpp"
@@ -14,14 +15,6 @@
 
 namespace mergewise {
 namespace {
-
-std::vector<double> logs_of_rounds(const Timing& timed) {
-  const auto& samples = timed.corrected ? timed.corrected->samples_ns : timed.samples_ns;
-  std::vector<double> logs;
-  for (const auto round : split_rounds(samples, timed.block, timed.rounds))
-    logs.push_back(std::log(std::max(median(round), 1.0)));
-  return logs;
-}
 
 // Returns the variance of the difference of two steps that the rounds of one launch already show.
 double variance_within(const std::vector<double>& of, const std::vector<double>& over) {
@@ -47,7 +40,8 @@ void PairedLaunches::add_set(const std::vector<std::span<const CaseRecord>>& lau
                              const std::vector<std::size_t>& set) {
   for (std::size_t launch = 0; launch < launches.size(); ++launch) {
     for (const std::size_t i : set)
-      cases_[i].launches.push_back({.rounds = logs_of_rounds(launches[launch][i].timed)});
+      cases_[i].launches.push_back(
+          {.rounds = log_medians(stated_rounds(launches[launch][i].timed))});
     remove_speeds_of_rounds(set, launch);
     for (const std::size_t i : set) {
       const CaseRecord& record = launches[launch][i];

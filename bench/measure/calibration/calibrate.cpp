@@ -5,6 +5,7 @@
 #include "bench/core/error.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
+#include "bench/cost/wire.hpp"
 #include "bench/measure/calibration/calibrator.hpp"
 #include "bench/runtime/replay/exchange.hpp"
 #include "bench/runtime/timing/timed_case.hpp"
@@ -19,11 +20,6 @@ namespace mergewise {
 namespace {
 
 constexpr Bytes kElement = static_cast<Bytes>(sizeof(float));
-
-// Returns the size of the collective's buffer for each byte that one rank contributes.
-Bytes bytes_for_each(Collective collective, const Communicator& communicator) {
-  return collective == Collective::kAllGather ? communicator.shards() : 1;
-}
 
 detail::Operation operation_of(Collective collective, Communicator& communicator, std::byte* data,
                                DType dtype, Stream& stream) {
@@ -114,7 +110,7 @@ MeasuredCosts calibrate_collective(ControlPlane& control, Device* device,
   const Bytes largest = *std::ranges::max_element(settings.sizes);
   const auto buffer = communicator->allocate(
       *device, (largest + static_cast<Bytes>(communicator->alignment())) *
-                       bytes_for_each(collective, *communicator) +
+                       buffer_factor(collective, communicator->shards()) +
                    kElement * static_cast<Bytes>(communicator->sharding_multiple(settings.dtype)));
   const auto stream = device->create_stream(StreamRole::kCommunication);
   const auto operation =

@@ -19,7 +19,7 @@ constexpr std::size_t kSizesForRate = 3;
 constexpr Bytes kLeastForRate = Bytes{1} << 19;
 
 Bytes buffer_of(const Measurement& measured, Bytes bytes) {
-  return measured.collective == Collective::kAllGather ? bytes * measured.ranks : bytes;
+  return bytes * buffer_factor(measured.collective, measured.ranks);
 }
 
 // Returns the measurement that tells a link's rate, or null. An all-gather is always a ring,

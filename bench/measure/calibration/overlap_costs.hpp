@@ -46,9 +46,10 @@ struct OverlapSample {
 /// A single process on CPUs only waits for its collectives, which slows no layer.
 enum class ProbedLayers { kSimulated, kRealBesideWaits, kRealOnCpu, kRealOnGpu };
 
-[[nodiscard]] constexpr ProbedLayers probed_layers(bool are_real, bool on_gpus) {
+[[nodiscard]] constexpr ProbedLayers probed_layers(bool are_real, bool on_gpus, int processes) {
   if (!are_real) return ProbedLayers::kSimulated;
-  return on_gpus ? ProbedLayers::kRealOnGpu : ProbedLayers::kRealOnCpu;
+  if (on_gpus) return ProbedLayers::kRealOnGpu;
+  return processes == 1 ? ProbedLayers::kRealBesideWaits : ProbedLayers::kRealOnCpu;
 }
 
 struct OverlapRounds {

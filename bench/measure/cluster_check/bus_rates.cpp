@@ -50,7 +50,7 @@ double best_rate(ControlPlane& group, Device& device, Communicator& communicator
 }  // namespace
 
 double bus_gb_per_s(Collective collective, int ranks, Bytes bytes, Nanoseconds time_ns) {
-  const double contributions = collective == Collective::kAllGather ? ranks : 1;
+  const auto contributions = static_cast<double>(buffer_factor(collective, ranks));
   return bus_factor(collective, ranks) * static_cast<double>(bytes) / contributions / time_ns;
 }
 

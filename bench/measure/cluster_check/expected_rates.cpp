@@ -32,7 +32,7 @@ void set_repetitions(BusTest& test, Nanoseconds expected_ns) {
 
 // Expects the rate of the largest size that takes at most a second.
 Bandwidth as_measured(Scope scope, const Measurement& measured) {
-  const Bytes parts = measured.collective == Collective::kAllGather ? measured.ranks : 1;
+  const Bytes parts = buffer_factor(measured.collective, measured.ranks);
   auto chosen = measured.cost.points.front();
   for (const auto& point : measured.cost.points) {
     if (point.second <= 1e9 && point.first * parts <= kLargestBuffer) chosen = point;

@@ -289,9 +289,7 @@ OverlapCosts CalibratedCosts::measure_overlap(const CaseSet& set, Profile profil
   Lockstep ranks(testbed_.control, replayer, {.finish_by = now() + static_cast<Stamp>(time)},
                  stop_requested);
   const OverlapRounds rounds = real ? overlap_rounds(settings_.config) : OverlapRounds();
-  const bool only_waits = real && !settings_.on_gpus() && set.shape.running_ranks == 1;
-  const ProbedLayers layers =
-      only_waits ? ProbedLayers::kRealBesideWaits : probed_layers(real, settings_.on_gpus());
+  const ProbedLayers layers = probed_layers(real, settings_.on_gpus(), set.shape.running_ranks);
   const OverlapCosts costs =
       measure_overlap_costs(ranks, TimeModel(profile), layers, rounds).value_or(OverlapCosts{});
   if (ranks.interrupted()) throw StoppedBySignal();

@@ -14,6 +14,7 @@
 #include "bench/result/gpu_flags.hpp"
 #include "bench/result/one_speed.hpp"
 #include "bench/result/resume.hpp"
+#include "bench/result/stated_rounds.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/stats/comparison.hpp"
 #include "bench/stats/drift.hpp"
@@ -106,11 +107,10 @@ void set_flags(CaseRecord& record, bool cut_short) {
 // Five corrected samples vary less than ten raw ones.
 void flag_samples(CaseRecord& record) {
   const Timing& timed = record.timed;
-  const auto& samples = timed.corrected ? timed.corrected->samples_ns : timed.samples_ns;
-  if (drifts(split_rounds(samples, timed.block, timed.rounds)))
-    record.outcome.flags.add(Flag::kDrift);
+  if (drifts(stated_rounds(timed))) record.outcome.flags.add(Flag::kDrift);
+  const std::size_t samples = timed.samples_ns.size();
   const std::size_t enough = timed.corrected ? kMinSamplesForInterval : kFewSamples;
-  if (!samples.empty() && samples.size() < enough) record.outcome.flags.add(Flag::kFewSamples);
+  if (samples > 0 && samples < enough) record.outcome.flags.add(Flag::kFewSamples);
 }
 
 // Returns the last backward pass of compute alone in the rounds. A graph does not tell when that

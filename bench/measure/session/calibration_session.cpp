@@ -6,15 +6,13 @@
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/data_directory.hpp"
 #include "bench/loaders/workload_profile.hpp"
 #include "bench/measure/calibration/calibration_fit.hpp"
-#include "bench/measure/calibration/cluster_file.hpp"
 #include "bench/measure/calibration/rank_group.hpp"
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
-#include "bench/measure/cluster_check/group_control_plane.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/stop_signals.hpp"
+#include "bench/measure/session/cluster_calibration.hpp"
 #include "bench/measure/session/shutdown.hpp"
 #include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/progress.hpp"
@@ -89,8 +87,6 @@ class CalibrationSession {
   [[nodiscard]] bool measure_collective(Collective collective, Nanoseconds budget);
   [[nodiscard]] bool measure_first_host(const std::vector<Collective>& collectives);
   [[nodiscard]] bool measure_overlap();
-  [[nodiscard]] std::string cluster_obstacle() const;
-  void write_cluster();
   void keep_calibrations();
   [[nodiscard]] RankGroupCalibrator calibrator();
   void note_left_out(const std::string& what, const MeasuredCosts& measured);
@@ -106,11 +102,9 @@ class CalibrationSession {
   Progress progress_;
   Stamp started_;
   std::unique_ptr<Compute> load_;  // null unless beside_compute is measured
-  NetworkOptions network_;
-  HostList hosts_;
   RankGroup group_;
-  std::vector<Measurement> of_first_host_;
-  std::optional<Workload> workload_;  // once its times are known
+  std::unique_ptr<ClusterCalibration> cluster_;  // once the ranks are connected
+  std::optional<Workload> workload_;             // once its times are known
   CostModel copies_;
   CalibrationRecord record_;
   bool has_kept_older_files_ = false;
@@ -155,10 +149,10 @@ std::string CalibrationSession::connect(NetworkOptions network) {
   record_.link_gbps = group_.connection.gbps;
   record_.untimed = why_untimed(group_.connection.flags);
   if (record_.untimed) record_.notes.push_back(*record_.untimed);
-  network_ = network;
-  hosts_ = list_hosts(control_, group_.ranks);
-  record_.neighbours = survey_neighbours(control_, backend_, network, hosts_, group_.connection,
+  HostList hosts = list_hosts(control_, group_.ranks);
+  record_.neighbours = survey_neighbours(control_, backend_, network, hosts, group_.connection,
                                          request_.budget_ns, stop_requested);
+  cluster_ = std::make_unique<ClusterCalibration>(request_, control_, network, std::move(hosts));
   return "";
 }
 
@@ -187,71 +181,16 @@ bool CalibrationSession::measure() {
   return measure_overlap();
 }
 
-// Returns why these ranks give no cluster file, whatever they measure.
-std::string CalibrationSession::cluster_obstacle() const {
-  if (control_.size() == 1) return "one rank has no network";
-  if (request_.link) return "the link is emulated";
-  if (record_.untimed) return "these times mean nothing";
-  if (!hosts_.ranks_each()) return "the hosts have different numbers of ranks";
-  const bool is_back_to_back = std::ranges::contains(request_.variants, CostVariant::kBackToBack);
-  return is_back_to_back ? "" : "it needs back_to_back among the --variants";
-}
-
-// The cluster file needs the links inside a host too. The other ranks stand by.
+// The cluster file needs the links inside a host too.
 bool CalibrationSession::measure_first_host(const std::vector<Collective>& collectives) {
-  const std::vector<int> ranks = hosts_.ranks_by_host().front();
-  if (!cluster_obstacle().empty() || hosts_.names.size() == 1 || ranks.size() == 1) return true;
-  announce("calibrating the ranks of " + hosts_.names.front());
-  const std::string scope = control_.numbered("first host");
-  std::unique_ptr<ControlPlane> plane;
-  RankGroup host;
-  host.ranks = static_cast<int>(ranks.size());
-  host.grad_dtype = request_.grad_dtype;
-  if (std::ranges::contains(ranks, control_.rank())) {
-    plane = make_group_control_plane(control_, ranks, scope);
-    NetworkOptions tried = network_;
-    tried.connectivity_checked = true;
-    host.connection = backend_.connect(*plane, host.ranks, tried, std::nullopt);
-  }
+  if (!cluster_->needs_first_host(record_)) return true;
+  announce("calibrating the ranks of " + cluster_->first_host());
   const auto show = [this](const std::string& where, const std::string& detail) {
     progress_.show(where + " inside a host", detail, left());
   };
-  RankGroupCalibrator inside(host, control_, backend_, request_.seed,
-                             ThoroughCalibration{{CostVariant::kBackToBack}, nullptr, show},
-                             stop_requested);
-  const Nanoseconds each = kFirstHostPart * left() / static_cast<double>(collectives.size());
-  for (const Collective collective : collectives) {
-    const Bytes parts = collective == Collective::kAllGather ? host.ranks : 1;
-    if (inside.measure(collective, request_.largest / parts, each).stopped) return false;
-  }
-  of_first_host_ = cluster_measurements(host.calibrations, host.ranks);
-  control_.barrier();  // No rank closes the connection while another uses it.
-  return true;
-}
-
-// The file of an earlier calibration must not pass for this one's. It has its backup by now.
-void CalibrationSession::write_cluster() {
-  CalibratedCluster cluster{.device = request_.device,
-                            .hosts = static_cast<int>(hosts_.names.size()),
-                            .ranks_each = hosts_.ranks_each().value_or(0),
-                            .of_all = cluster_measurements(record_.calibrations, control_.size()),
-                            .of_first_host = of_first_host_};
-  record_.cluster_text = cluster_obstacle();
-  if (record_.cluster_text.empty()) record_.cluster_text = missing_rates(cluster);
-  const std::filesystem::path file = cluster_file(request_.out);
-  if (!record_.cluster_text.empty()) {
-    if (std::error_code missing; std::filesystem::is_regular_file(file, missing))
-      std::filesystem::remove(file);
-    return;
-  }
-  if (const std::string gpu = fact_text(*record_.environment, "/gpu/name"); !gpu.empty()) {
-    const std::string id = match_gpu(gpu, accelerators_directory()).id;
-    if (id != gpu) cluster.accelerator = id;
-  }
-  write_file(file, cluster_yaml(cluster, record_.started));
-  record_.cluster = file.string();
-  record_.cluster_text =
-      cluster_summary(cluster) + (cluster.hosts == 2 ? "; three or more hosts extend better" : "");
+  return cluster_->measure_first_host(
+      backend_, collectives, kFirstHostPart * left(),
+      ThoroughCalibration{{CostVariant::kBackToBack}, nullptr, show});
 }
 
 bool CalibrationSession::measure_overlap() {
@@ -270,7 +209,7 @@ bool CalibrationSession::measure_overlap() {
                  stop_requested);
   const TimeModel model(make_profile(workload, control_.size(), group_.costs));
   record_.overlap = measure_overlap_costs(
-      ranks, model, probed_layers(real, is_gpu(request_.device)),
+      ranks, model, probed_layers(real, is_gpu(request_.device), control_.size()),
       real ? OverlapRounds{.of_short_steps = 15, .of_long_steps = 15} : OverlapRounds());
   if (!record_.overlap && !ranks.interrupted()) {
     record_.notes.push_back(
@@ -388,8 +327,7 @@ void CalibrationSession::keep_calibrations() {
 bool CalibrationSession::measure_collective(Collective collective, Nanoseconds budget) {
   const std::string name = name_of(collective);
   announce(fmt::format("calibrating {} on {}", name, counted(control_.size(), "rank")));
-  const Bytes largest =
-      collective == Collective::kAllGather ? request_.largest / control_.size() : request_.largest;
+  const Bytes largest = request_.largest / buffer_factor(collective, control_.size());
   const MeasuredCosts measured = calibrator().measure(collective, largest, budget);
   keep_calibrations();
   note_left_out(name, measured);
@@ -459,7 +397,7 @@ void CalibrationSession::write(bool complete) {
     write_file(request_.out, to_json(profile).dump(2) + "\n");
     record_.profile = request_.out.string();
   }
-  write_cluster();
+  cluster_->write(record_);
   keep_foreign_file(record_file(request_.out));
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
   progress_.erase_line();
