@@ -16,8 +16,7 @@ workloads:
   - {profile: profiles/demo.json}
 
 # Each case takes about 6 s, and wfbp twice as long.
-strategies: [ddp, wfbp, single, tuned, mg_wfbp, optimal, deferred_gather,
-             {megatron: {distributed_optimizer: true, bucket_size: tuned}}]
+strategies: [ddp, wfbp, single, tuned, mg_wfbp]
 compressors: [none, topk]
 # OMGS-SGD and MergeComp were made for compressed gradients. Their baseline is wfbp, which compresses each tensor alone.
 strategies_by_compressor:

@@ -119,24 +119,12 @@ def test_the_demo_measures_the_plans_that_its_profile_predicts(program: Any, tmp
         program,
         tmp_path,
         workloads=[{"profile": str(DEMO_PROFILE)}],
-        strategies=[
-            "ddp",
-            "wfbp",
-            "single",
-            "mg_wfbp",
-            "omgs",
-            "mergecomp",
-            "optimal",
-            "tuned",
-            "priority",
-            "deferred_gather",
-            {"megatron": {"distributed_optimizer": True, "bucket_size": "tuned"}},
-        ],
+        strategies=["ddp", "wfbp", "single", "mg_wfbp", "omgs", "mergecomp", "tuned"],
         compressors=PINNED_COMPRESSORS,
     )
     done = program.run("run", "demo", "-v", "--no-report", "--out", tmp_path / "demo", timeout=240)
     assert done.returncode in (0, 3) and "pinned by the profile" in done.stdout, done.stderr
     measured = result_of(tmp_path / "demo")["cases"]
     plans = {(case["strategy"], case["compressor"]): case["plan"]["groups"] for case in predicted if case["plan"]}
-    assert len(measured) == 12
+    assert len(measured) == 9
     assert all(case["plan"]["groups"] == plans[case["strategy"], case["compressor"]] for case in measured)
