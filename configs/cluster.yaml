@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A first benchmark of a GPU cluster: five models under the main strategies, without compression, with int8 and
-# with top-k, within 20 minutes.
+# with top-k.
 #   mergewise run cluster --dry-run --ranks 16                              validates it on a login node
 #   srun -K -N2 --ntasks-per-node=8 --gpus-per-node=8 --cpus-per-task=2 mergewise run cluster
 #   mergewise run cluster                                                   the GPUs of this host

@@ -11,12 +11,10 @@ import multiprocessing
 import os
 import subprocess
 import tempfile
-import time
 from concurrent.futures import ProcessPoolExecutor
 from itertools import pairwise, product
 from pathlib import Path
 from statistics import fmean
-from typing import NamedTuple
 
 import torch
 from mergewise_torch.convergence.tasks import RANKS, ConvolvedImages
@@ -34,11 +32,6 @@ STRATEGIES = {
 # The job has the proportions of the config standard_compressed at a ratio of 1.
 BACKWARD_NS, LATENCY_NS, SELECTION_NS, CALL_NS = 100e6, 500e3, 1e6, 10e3
 ENTRY_BYTES = 8  # A selected value travels with its index.
-
-
-class Outcome(NamedTuple):
-    accuracies: list[float]  # These are in percent, after each epoch.
-    cpu_seconds: float
 
 
 def multiplications(task: ConvolvedImages, model: nn.Module) -> list[int]:
@@ -92,31 +85,25 @@ def planned_variants(task: ConvolvedImages, program: str) -> list[Variant]:
     return variants
 
 
-def trained(images: Path | None, variant: Variant, seed: int, epochs: int) -> Outcome:
+def trained(images: Path | None, variant: Variant, seed: int, epochs: int) -> float:
+    """Returns the test accuracy in percent."""
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
-    began, task = time.process_time(), ConvolvedImages(images)
+    task = ConvolvedImages(images)
     training = Training(task, "sgd", variant, seed)
-    steps, accuracies = len(task.pixels) // (RANKS * task.batch), []
-    for _ in range(epochs):
-        for _ in range(steps):
-            training.step(LEARNING_RATE * schedule(training.done, epochs * steps))
-        accuracies.append(100 * training.evaluate()[1])
-    return Outcome(accuracies, time.process_time() - began)
+    steps = epochs * (len(task.pixels) // (RANKS * task.batch))
+    for _ in range(steps):
+        training.step(LEARNING_RATE * schedule(training.done, steps))
+    return float(100 * training.evaluate()[1])
 
 
-def report(outcomes: dict[Variant, list[Outcome]]) -> str:
+def report(accuracies: dict[Variant, list[float]]) -> str:
     lines = ["| training | buckets | test accuracy of each seed | mean, against dense |", "| --- | --- | --- | --- |"]
-    dense = [fmean(epoch) for epoch in zip(*(outcome.accuracies for outcome in outcomes[DENSE]), strict=True)]
-    for variant, own in outcomes.items():
-        last = [outcome.accuracies[-1] for outcome in own]
-        change = "baseline" if variant == DENSE else f"{fmean(last) - dense[-1]:+.1f} points"
-        seeds = ", ".join(f"{accuracy:.1f}" for accuracy in last)
-        lines.append(f"| {variant.name} | {len(variant.buckets) or ''} | {seeds} % | {fmean(last):.1f} %, {change} |")
-    minutes = sum(outcome.cpu_seconds for own in outcomes.values() for outcome in own) / 60
-    last_epochs = ", ".join(f"{accuracy:.1f}" for accuracy in dense[-4:])
-    lines += ["", f"In the last four of its {len(dense)} epochs, dense training reached {last_epochs} %."]
-    return "\n".join([*lines, f"All trainings together took {minutes:.0f} CPU minutes."])
+    for variant, own in accuracies.items():
+        change = "baseline" if variant == DENSE else f"{fmean(own) - fmean(accuracies[DENSE]):+.1f} points"
+        seeds = ", ".join(f"{accuracy:.1f}" for accuracy in own)
+        lines.append(f"| {variant.name} | {len(variant.buckets) or ''} | {seeds} % | {fmean(own):.1f} %, {change} |")
+    return "\n".join(lines)
 
 
 def main() -> None:
