@@ -4,15 +4,16 @@
 import json
 import re
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 import cluster_tables
 import demo_files
 import gpu_clusters
 import paper_jobs
 import papers_ranking
-import real_gemms
 import real_training
 import scaling_figure
 import simulated_parts
@@ -26,11 +27,8 @@ from tutorial_page import steps_of, with_outputs
 MEASURING_STEPS = (
     "demo",
     "papers_real",
-    "papers_ranking",
     "scaling",
     "standard",
-    "standard_compressed",
-    "real_gemms",
     "tutorial",
     "compressors",
     "ddp",
@@ -42,11 +40,10 @@ MEASURING_STEPS = (
     "papers",
 )
 ISA_NAMES = {"baseline": "baseline instructions", "avx2": "AVX2", "avx512": "AVX-512"}
-COMPRESSED_JOBS = "docs/measurements/standard_compressed.csv"
 # These parts are the same on every machine, so they name none.
 PREDICTED_PARTS = ("not ranked", "latencies")
 # All other measured parts are in docs/results.md.
-PARTS_ELSEWHERE = {"docs/validation.md": ("diagnosed",), "docs/papers.md": ("papers", "bucket accuracy")}
+PARTS_ELSEWHERE = {"docs/validation.md": ("diagnosed",), "docs/papers.md": ("bucket accuracy",)}
 # The table of kernels has one row for each compressor. These variants, as compressor and state, are left out.
 UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual"), ("topk", "none")}
 # The tutorial leaves these lines out.
@@ -69,8 +66,6 @@ def write(out: Path, root: Path) -> None:
         "docs/tutorial.md": _tutorial(root / "docs/tutorial.md", records),
         "docs/advice.md": _filled(root / "docs/advice.md", {"question": simulated_parts.question(PROGRAM)}),
     }
-    if "standard_compressed" in records:
-        pages[COMPRESSED_JOBS] = standard_scores.every_job_as_csv(records["standard_compressed"])
     if "demo" in records:
         result = records["demo"]["result"]
         check_undisturbed(result)
@@ -78,22 +73,18 @@ def write(out: Path, root: Path) -> None:
     for page, names in PARTS_ELSEWHERE.items():
         pages[page] = _filled(root / page, {name: results.pop(name) for name in names if name in results})
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
-    for comparison in papers_ranking.COMPARISONS:
-        if record := records.get(comparison.study.step):
-            launches = stored_launches.measured(comparison.study, out)
-            ranking = f"{papers_ranking.steps_table(comparison, PROGRAM, launches)}\n\n{machine_line(record)}"
-            page = papers_ranking.PAGE
-            pages[page] = _with_blocks(pages[page], {comparison.part: ranking}, page)
-            stored_launches.store(comparison.study, launches, root)
-            if comparison is papers_ranking.REAL:
-                scores = f"{papers_ranking.scores_table(PROGRAM, launches)}\n\n{machine_line(record)}"
-                pages["README.md"] = _filled(root / "README.md", {"scores": scores})
-                pages[papers_ranking.SAMPLE_REPORT] = stored_launches.report_page(comparison.study, PROGRAM, launches)
-    if record := records.get(scaling_figure.STUDY.step):
-        launches = stored_launches.measured(scaling_figure.STUDY, out)
-        caption = f"{scaling_figure.caption(PROGRAM, launches)}\n\n{machine_line(record)}"
-        pages[scaling_figure.PAGE] = _filled(root / scaling_figure.PAGE, {"scaling": caption})
-        stored_launches.store(scaling_figure.STUDY, launches, root)
+    for step, (studies, parts) in launched_parts(PROGRAM).items():
+        if step not in records:
+            continue
+        launches = {study: stored_launches.measured(study, out) for study in studies}
+        for (page, name), make in parts.items():
+            block = make([result for own in launches.values() for result in own])
+            text = pages.get(page) or (root / page).read_text(encoding="utf-8")
+            pages[page] = _with_blocks(text, {name: f"{block}\n\n{machine_line(records[step])}"}, page)
+        for study, own in launches.items():
+            stored_launches.store(study, own, root)
+        if real := launches.get(papers_ranking.STUDY):
+            pages[papers_ranking.SAMPLE_REPORT] = stored_launches.report_page(papers_ranking.STUDY, PROGRAM, real)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")
@@ -108,16 +99,41 @@ def write_gpu_clusters(root: Path) -> None:
     page.write_text(_filled(page, {"GPU clusters": scores}), encoding="utf-8")
 
 
+class LaunchedParts(NamedTuple):
+    """The parts that follow from stored launches alone, by page and name."""
+
+    studies: tuple[stored_launches.Study, ...]
+    parts: dict[tuple[str, str], Callable[[list[Json]], str]]
+
+
+def launched_parts(program: Path) -> dict[str, LaunchedParts]:
+    return {
+        "papers_real": LaunchedParts(
+            studies=(papers_ranking.STUDY,),
+            parts={
+                ("README.md", "scores"): partial(papers_ranking.scores_table, program),
+                ("docs/papers.md", "papers_real"): partial(papers_ranking.steps_table, program),
+            },
+        ),
+        "scaling": LaunchedParts(
+            studies=(scaling_figure.STUDY,),
+            parts={("docs/scaling.md", "scaling"): partial(scaling_figure.caption, program)},
+        ),
+        "standard": LaunchedParts(
+            studies=(standard_scores.STUDY,),
+            parts={("docs/results.md", "standard"): partial(standard_scores.scores_table, program)},
+        ),
+        "papers": LaunchedParts(
+            studies=paper_jobs.STUDIES, parts={("docs/papers.md", "papers"): paper_jobs.all_speed_ups}
+        ),
+    }
+
+
 def _measured_parts() -> dict[str, tuple[str, Callable[[Json], str]]]:
     """Each part of a page is made from the record of one step, so none mixes machines."""
     return {
-        "standard": ("standard", standard_scores.with_intervals),
-        "standard jobs": ("standard", standard_scores.every_job),
-        "standard compressed": ("standard_compressed", standard_scores.with_intervals),
         "not ranked": ("standard", standard_scores.not_ranked),
         "latencies": ("standard", standard_scores.by_latency),
-        "real GEMMs": ("real_gemms", real_gemms.steps),
-        "papers": ("papers", paper_jobs.all_speed_ups),
         "real training": ("real_training", real_training.kept_gains),
         "compressors": ("compressors", lambda record: _compressors(record["compressors"])),
         "top-k": ("compressors", lambda record: _top_k(record["top_k"])),

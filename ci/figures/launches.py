@@ -3,29 +3,25 @@
 
 import json
 import shutil
-import time
 from collections.abc import Sequence
 from pathlib import Path
 
 from cluster_runs import on_hosts
 from figure_runs import PROGRAM, Json, RunRejected, idle_cores, output_of
 
-LAUNCHES = 3
 
-
-def measure(command: Sequence[object], directory: Path, record: Json) -> None:
+def measure(command: Sequence[object], count: int, directory: Path, record: Json) -> None:
     """Leaves launch-N/result.json in `directory`. The record says whether any launch ran next to other work."""
     commit = json.loads(output_of(PROGRAM, "version", "--json"))["git_revision"]
     check_kept_launches(directory, commit, record["machine"]["cpu"])
-    for number in range(1, LAUNCHES + 1):
+    for number in range(1, count + 1):
         launch = directory / f"launch-{number}"
         if launch.is_dir():
             print(f"figures: keeping {launch}; remove it to measure it again", flush=True)
         else:
             _launch(command, launch, record["busy"])
     conditions = [json.loads(file.read_text()) for file in sorted(directory.glob("launch-*/conditions.json"))]
-    record["busy"] = any(launch["busy"] for launch in conditions)
-    record["seconds"] = [launch["seconds"] for launch in conditions]
+    record["busy"] = record["busy"] or any(launch["busy"] for launch in conditions)
 
 
 def check_kept_launches(directory: Path, commit: str, cpu: str) -> None:
@@ -51,7 +47,6 @@ def _launch(command: Sequence[object], directory: Path, busy: bool) -> None:
     running = directory.with_name("running")
     shutil.rmtree(running, ignore_errors=True)
     with idle_cores(busy):
-        begin = time.monotonic()
         on_hosts(*command, "--no-report", "--out", running)
-        (running / "conditions.json").write_text(json.dumps({"seconds": time.monotonic() - begin, "busy": busy}))
+        (running / "conditions.json").write_text(json.dumps({"busy": busy}))
     running.rename(directory)

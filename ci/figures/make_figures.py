@@ -17,10 +17,9 @@ import guide_pictures
 import paper_jobs
 import papers_ranking
 import picture
-import real_gemms
 import real_training
 import scaling_figure
-import standard_runs
+import standard_scores
 import stored_launches
 from tutorial_page import ROOT, StepFailed
 
@@ -46,13 +45,11 @@ def main() -> int:
     if options.demo and not (options.demo / "result.json").is_file():
         parser.error(f"--demo: {options.demo} has no result.json: run `mergewise run demo` first")
     out = ROOT / "out/figures"
-    studies = (*(comparison.study for comparison in papers_ranking.COMPARISONS), scaling_figure.STUDY)
     measurements: dict[str, Callable[[figure_runs.Json], None]] = {
         "demo": partial(figure_runs.demo, options.demo),
-        **{study.step: partial(stored_launches.measure, study, out) for study in studies},
-        "standard": partial(standard_runs.measure_dense, out),
-        "standard_compressed": partial(standard_runs.measure, "standard_compressed", out),
-        "real_gemms": partial(real_gemms.measure, out),
+        "papers_real": partial(stored_launches.measure, papers_ranking.STUDY, out),
+        "scaling": partial(stored_launches.measure, scaling_figure.STUDY, out),
+        "standard": partial(standard_scores.measure, out),
         "papers": partial(paper_jobs.measure, out),
         "real_training": partial(real_training.measure, out),
         "tutorial": figure_runs.tutorial,

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the tables of the configs that compare the papers, from their launches."""
+"""Makes the tables that compare the papers, from the launches of `papers_real`."""
 
 from pathlib import Path
-from typing import NamedTuple
 
 from figure_runs import Json
 from markdown_text import table, wrapped
@@ -10,27 +9,8 @@ from mergewise_report import units
 from mergewise_report.rows import slowdown_remark
 from stored_launches import Study, pooled_verdict
 
-
-class Comparison(NamedTuple):
-    study: Study
-    part: str  # the name of its generated part of PAGE
-    compressors: dict[str, str]
-    has_real_layers: bool  # Their links are slowed to one ratio for all models.
-
-
-REAL = Comparison(
-    study=Study(config="papers_real", step="papers_real"),
-    part="papers_real",
-    compressors={"none": "Uncompressed", "topk": "Top-k of 1 %"},
-    has_real_layers=True,
-)
-WAITING = Comparison(
-    study=Study(config="papers", step="papers_ranking"),
-    part="papers ranking",
-    compressors={"none": "Uncompressed", "topk": "Top-k of 0.1 %", "dgc": "DGC of 1 %"},
-    has_real_layers=False,
-)
-COMPARISONS = (REAL, WAITING)
+STUDY = Study(config="papers_real")
+COMPRESSORS = {"none": "Uncompressed", "topk": "Top-k of 1 %"}
 MODELS = {
     "resnet50": "ResNet-50",
     "inception_v3": "Inception-v3",
@@ -43,11 +23,9 @@ STRATEGIES = {
     "mergecomp": "MergeComp",
     "tuned": "DDP, tuned",
     "robust": "our `robust`",
-    "optimal": "our `optimal`",
     "wfbp": "bucket per tensor",
     "single": "one bucket",
 }
-PAGE = "docs/papers.md"
 FRONT_ROWS = ("ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "robust")
 WARNINGS = {
     "oversubscribed": "The ranks had more threads than cores, which can cost strategies with many buckets extra time.",
@@ -76,20 +54,27 @@ def _hidden(row: Json) -> str:
     return f"({100 * row['hidden']:.0f}{slower}{'?' if row['hidden_uncertain'] else ''})"
 
 
+def _bold_if_leading(text: str, row: Json) -> str:
+    return f"**{text}**" if row["leads"] else text
+
+
+def _step(row: Json) -> str:
+    return _bold_if_leading(f"{row['step_ns'] / 1e6:.0f} ms", row)
+
+
 def _change(row: Json) -> str:
     change = row["change"]
-    mark = "**" if change["verdict"] in ("faster", "slower") else ""
-    return f"{mark}{_signed(change['value'])}{mark} [{_signed(change['low'])},{_signed(change['high'])}]"
+    return f"{_bold_if_leading(_signed(change['value']), row)} [{_signed(change['low'])},{_signed(change['high'])}]"
 
 
-def steps_table(comparison: Comparison, program: Path, results: list[Json]) -> str:
+def steps_table(program: Path, results: list[Json]) -> str:
     """Pools the launches into a table of strategies by models."""
     verdict, rows = pooled_verdict(program, results), []
-    for compressor, title in comparison.compressors.items():
+    for compressor, title in COMPRESSORS.items():
         by_model = rows_by_model(verdict, results[0]["cases"], compressor)
         jobs = [by_model[model] for model in MODELS]
         defaults = [job["ddp"] for job in jobs]
-        rows.append([f"**{title}:** DDP", *(f"{row['step_ns'] / 1e6:.0f} ms {_hidden(row)}" for row in defaults)])
+        rows.append([f"{title}: DDP", *(f"{_step(row)} {_hidden(row)}" for row in defaults)])
         rows += [
             [name, *(f"{_change(job[strategy])} {_hidden(job[strategy])}" for job in jobs)]
             for strategy, name in STRATEGIES.items()
@@ -97,14 +82,11 @@ def steps_table(comparison: Comparison, program: Path, results: list[Json]) -> s
         ]
         alone = (f"*{_signed(row['compute_alone_ns'] / row['step_ns'] - 1)}*" for row in defaults)
         rows.append(["*no communication*", *alone])
-        has_own_ratios = not comparison.has_real_layers and compressor == "none"
-        if has_own_ratios:
-            rows.append(["*ratio*", *(f"*{row['comm_ratio']:.1f}*" for row in defaults)])
     return table(["change [interval] (hidden), in %", *MODELS.values()], rows)
 
 
 def scores_table(program: Path, results: list[Json]) -> str:
-    """Pools the launches of REAL into the README's table, and says under which conditions it holds."""
+    """Pools the launches into the README's table, and says under which conditions it holds."""
     verdict = pooled_verdict(program, results)
     scores = [{row["label"]: row for row in own["rows"]} for own in verdict["scores"] if own["comm_ratio"] is None]
 
@@ -117,7 +99,7 @@ def scores_table(program: Path, results: list[Json]) -> str:
         return [f"{_signed(change['value'])} % ({_signed(change['low'])} to {_signed(change['high'])})", hidden]
 
     names = {"ddp": "DDP's default", **STRATEGIES}
-    head = ["Strategy", *(cell for title in REAL.compressors.values() for cell in (title, "Hidden"))]
+    head = ["Strategy", *(cell for title in COMPRESSORS.values() for cell in (title, "Hidden"))]
     rows = [[names[label], *(cell for own in scores for cell in cells(own.get(label)))] for label in FRONT_ROWS]
     return f"{table(head, rows)}\n\n{wrapped(_conditions(verdict, results))}"
 

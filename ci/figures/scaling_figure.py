@@ -10,8 +10,7 @@ from guide_pictures import all_but, screenshot
 from markdown_text import wrapped
 from mergewise_report import units
 
-STUDY = stored_launches.Study(config="scaling", step="scaling")
-PAGE = "docs/scaling.md"
+STUDY = stored_launches.Study(config="scaling")
 PICTURES = {
     "docs/images/scaling.png": ".halves.thirds",
     "docs/images/scaling-uncompressed.png": ".halves.thirds:first-child",

@@ -16,7 +16,8 @@ from figure_runs import PROGRAM, Json, RunRejected, output_of
 
 class Study(NamedTuple):
     config: str
-    step: str  # of ci/figures.sh
+    flags: tuple[str, ...] = ()
+    launches: int = 3
 
     @property
     def stored(self) -> str:
@@ -24,8 +25,8 @@ class Study(NamedTuple):
 
 
 def measure(study: Study, out: Path, record: Json) -> None:
-    directory = out / study.step
-    launches.measure([PROGRAM, "run", study.config], directory, record)
+    directory = out / study.config
+    launches.measure([PROGRAM, "run", study.config, *study.flags], study.launches, directory, record)
     for file in sorted(directory.glob("launch-*/result.json")):
         if (trust := json.loads(file.read_text())["trust"])["level"] == "distrusted":
             raise RunRejected(f"{file.parent} was disturbed ({trust['text']}): remove it, and repeat this step")
@@ -33,7 +34,7 @@ def measure(study: Study, out: Path, record: Json) -> None:
 
 def measured(study: Study, out: Path) -> list[Json]:
     """Returns the launches without their timelines, which are most of their size."""
-    files = sorted((out / study.step).glob("launch-*/result.json"))
+    files = sorted((out / study.config).glob("launch-*/result.json"))
     results = [without_this_machine(json.loads(file.read_text())) for file in files]
     for result in results:
         for case in result["cases"]:

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The published figures follow from the measurements and from today's program. ci/figures.sh rejects noisy runs."""
 
-import csv
 import itertools
 import json
 import re
 import shutil
 import sys
 from contextlib import nullcontext
-from statistics import geometric_mean, median
+from statistics import median
 
 import pytest
 from PIL import Image
@@ -23,6 +22,7 @@ import launches  # noqa: E402
 import papers_ranking  # noqa: E402
 import picture  # noqa: E402
 import scaling_figure  # noqa: E402
+import standard_scores  # noqa: E402
 import stored_launches  # noqa: E402
 from markdown_text import tables_in  # noqa: E402
 
@@ -54,53 +54,30 @@ def demo_steps():
     return {strategy: float(step) for strategy, step in shown}
 
 
-def scores(name):
-    """Returns the measured changes in percent, by column and strategy."""
-    rows = {label: row for label, row in table(name).items() if label != "DDP's default" and "bound" not in label}
-    columns = next(iter(rows.values()))
-    return {column: {label: number(row[column]) for label, row in rows.items()} for column in columns}
+def scores_by_ratio(verdict, compressor="none"):
+    """Returns the changes in percent, by ratio and strategy."""
+    return {
+        score["comm_ratio"]: {row["label"]: 100 * row["change"]["value"] for row in score["rows"] if row["change"]}
+        for score in verdict["scores"]
+        if score["compressor"].startswith(compressor)
+    }
 
 
-def mean_change(changes):
-    return 100 * (geometric_mean(1 + change / 100 for change in changes) - 1)
+@pytest.mark.parametrize("step", figure_pages.launched_parts(figure_runs.PROGRAM))
+def test_a_published_part_follows_from_its_trusted_launches(program, step):
+    studies, parts = figure_pages.launched_parts(program.path)[step]
+    stored = [result for study in studies for result in stored_launches.load(study, ROOT)]
+    assert len(stored) == sum(study.launches for study in studies)
+    assert all(result["trust"]["level"] != "distrusted" for result in stored)
+    for (page, name), make in parts.items():
+        shown, _, machine = generated(name, page).rpartition("\n\n")
+        assert shown == make(stored).replace("\N{NO-BREAK SPACE}", " ")
+        assert machine.endswith("idle.")
+        assert all(result["environment"]["processor"]["model"] in machine for result in stored)
 
 
-def dense_changes(strategy, ratio):
-    """Returns the change in percent on each model."""
-    jobs = table("standard jobs")
-    return {job.split(",")[0]: number(row[strategy]) for job, row in jobs.items() if job.endswith(f", {ratio}")}
-
-
-def test_the_scores_follow_from_the_jobs():
-    for column, own in scores("standard").items():
-        for strategy, score in own.items():
-            changes = dense_changes(strategy, column.removeprefix("ratio "))
-            assert len(changes) == 4 and score == pytest.approx(mean_change(changes.values()), abs=0.11)
-
-
-def test_the_scores_with_compression_follow_from_the_jobs():
-    jobs = list(csv.DictReader((ROOT / figure_pages.COMPRESSED_JOBS).read_text().splitlines()))
-    for column, own in scores("standard compressed").items():
-        in_column = [job for job in jobs if column == f"{job['compressor']}, ratio {job['ratio']}"]
-        for strategy, score in own.items():
-            changes = [float(job["change_percent"]) for job in in_column if job["strategy"] == strategy]
-            assert len(changes) == 4 and score == pytest.approx(mean_change(changes), abs=0.11)
-
-
-@pytest.mark.parametrize("comparison", papers_ranking.COMPARISONS, ids=lambda comparison: comparison.study.config)
-def test_a_table_of_the_papers_follows_from_its_stored_launches(program, comparison):
-    shown, _, machine = generated(comparison.part, papers_ranking.PAGE).rpartition("\n\n")
-    stored = stored_launches.load(comparison.study, ROOT)
-    assert shown == papers_ranking.steps_table(comparison, program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
-    assert len(stored) == launches.LAUNCHES and machine.endswith("idle.")
-    assert all(result["environment"]["processor"]["model"] in machine for result in stored)
-
-
-def test_the_scaling_figure_has_trusted_launches_in_which_no_low_curve_rises(program):
+def test_no_low_curve_of_the_scaling_figure_rises(program):
     stored = stored_launches.load(scaling_figure.STUDY, ROOT)
-    assert len(stored) == launches.LAUNCHES and all(result["trust"]["level"] != "distrusted" for result in stored)
-    shown = generated("scaling", scaling_figure.PAGE).rpartition("\n\n")[0]
-    assert shown == scaling_figure.caption(program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
     curves = {}
     for case, row in zip(stored[0]["cases"], stored_launches.pooled_verdict(program.path, stored)["rows"], strict=True):
         if case["ranks"] > 1:
@@ -110,7 +87,7 @@ def test_the_scaling_figure_has_trusted_launches_in_which_no_low_curve_rises(pro
 
 
 def test_the_readmes_conclusions_are_those_of_rank(program):
-    stored = stored_launches.load(papers_ranking.REAL.study, ROOT)
+    stored = stored_launches.load(papers_ranking.STUDY, ROOT)
     verdict = stored_launches.pooled_verdict(program.path, stored)
     dense, sparse = (
         {row["label"]: row for row in score["rows"]} for score in verdict["scores"] if score["comm_ratio"] is None
@@ -125,30 +102,53 @@ def test_the_readmes_conclusions_are_those_of_rank(program):
     assert dense["mg_wfbp"]["place"] > 1 and proven_gains("none", "mg_wfbp") == {"densenet121"}
     assert proven_gains("topk", "omgs") == {"resnet50", "inception_v3", "densenet121"}
     assert sparse["mergecomp"]["change"]["verdict"] == "slower"
-    shown = generated("scores", "README.md").rpartition("\n\n")[0]
-    assert shown == papers_ranking.scores_table(program.path, stored).replace("\N{NO-BREAK SPACE}", " ")
 
 
 def test_the_validation_has_the_errors_of_the_readmes_launches():
-    stored = stored_launches.load(papers_ranking.REAL.study, ROOT)
+    stored = stored_launches.load(papers_ranking.STUDY, ROOT)
     errors = [100 * abs(case["prediction_error"]) for result in stored for case in result["cases"]]
     page = " ".join((ROOT / "docs/validation.md").read_text(encoding="utf-8").split())
     assert f"papers_real` is {median(errors):.0f} %, and the largest is {max(errors):.0f} %" in page
 
 
-def test_the_conclusions_on_the_standard_rankings_follow_from_their_tables():
-    low, middle, high = (scores("standard")[f"ratio {ratio}"] for ratio in (1, 1.5, 2))
-    top_k = scores("standard compressed")["top-k, ratio 1"]
+def test_the_conclusions_on_the_standard_ranking_are_those_of_rank(program):
+    stored = stored_launches.load(standard_scores.STUDY, ROOT)
+    verdict = stored_launches.pooled_verdict(program.path, stored)
+    low, high = (scores_by_ratio(verdict)[ratio] for ratio in (1, 2))
 
     def best_buckets(own):
         return min(own[name] for name in ("optimal", "robust", "mg_wfbp", "tuned"))
 
-    assert best_buckets(low) < min(best_buckets(middle), best_buckets(high))
-    others = [change for model, change in dense_changes("robust", 1.5).items() if model != "densenet121"]
-    assert mean_change(others) > best_buckets(middle) / 2
-    assert all(own["deferred_gather"] < best_buckets(own) for own in (middle, high))
+    assert best_buckets(low) < best_buckets(high) and high["deferred_gather"] < 2 * best_buckets(high)
     assert set(sorted(high, key=high.get)[:2]) == {"fsdp param_dtype=bf16", "megatron param_dtype=bf16"}
-    assert top_k["omgs"] < 0 < top_k["mergecomp max_groups=2"]
+    cases = stored[0]["cases"]
+    best_at_2 = {
+        cases[ranking["baseline"]]["workload"]["name"].split()[0]: 100 * row["change"]["value"]
+        for ranking in verdict["rankings"]
+        for row in ranking["rows"]
+        if row["label"] == "optimal" and cases[row["case"]]["workload"]["requested_comm_ratio"] == 2
+    }
+    assert min(best_at_2["resnet50"], best_at_2["inception_v3"]) > -1.5
+    assert best_at_2["densenet121"] < sum(best_at_2.values()) / 2
+
+
+@pytest.mark.slow
+def test_what_the_results_say_of_compression_is_todays_prediction(program, tmp_path):
+    flags = ("--comm-ratio", "1", "--out", tmp_path, "--no-report", "--json")
+    verdict = program.json("simulate", "standard_compressed", *flags)["verdict"]
+    top_k, dgc = (scores_by_ratio(verdict, compressor)[1] for compressor in ("topk", "dgc"))
+    dense = scores_by_ratio(program.json("simulate", "standard", "--strategy", "ddp,robust", *flags)["verdict"])[1]
+    assert top_k["robust"] == pytest.approx(dense["robust"], abs=1.5)
+    assert max(top_k["omgs"], top_k["mergecomp max_groups=64 (extended)"]) < 0 < top_k["mergecomp max_groups=2"]
+    assert dgc["omgs"] - dgc["robust"] > top_k["omgs"] - top_k["robust"] + 1
+
+
+def test_what_the_manual_says_of_the_papers_costs_is_todays_prediction(program, tmp_path):
+    result = program.json("simulate", "papers", "--out", tmp_path, "--no-report", "--json")
+    jobs = papers_ranking.rows_by_model(result["verdict"], result["cases"], "none")
+    assert [model for model, job in jobs.items() if job["mg_wfbp"]["change"]["value"] < -0.02] == ["densenet121"]
+    top_k, dgc = (scores_by_ratio(result["verdict"], compressor)[None] for compressor in ("topk", "dgc"))
+    assert -10 < top_k["omgs"] < 0 < top_k["mergecomp"] and -10 < dgc["mergecomp"] < 0 < dgc["omgs"]
 
 
 def test_the_readme_has_todays_prediction_for_mg_wfbp(program, tmp_path):
