@@ -50,6 +50,13 @@ UNLISTED = {("fp16", "residual"), ("qsgd", "residual"), ("terngrad", "residual")
 OMITTED = re.compile(r"(?m)^(Making the report page|Device:|Trace:).*\n|^  slowest tensors.*\n(    .*\n)*")
 
 
+class LaunchedParts(NamedTuple):
+    """The parts that follow from stored launches alone, by page and name."""
+
+    studies: tuple[stored_launches.Study, ...]
+    parts: dict[tuple[str, str], Callable[[list[Json]], str]]
+
+
 def write(out: Path, root: Path) -> None:
     """Rewrites the simulated parts, and those whose step has a record in `out`. The others stay as they are."""
     records = {
@@ -73,18 +80,9 @@ def write(out: Path, root: Path) -> None:
     for page, names in PARTS_ELSEWHERE.items():
         pages[page] = _filled(root / page, {name: results.pop(name) for name in names if name in results})
     pages["docs/results.md"] = _filled(root / "docs/results.md", results)
-    for step, (studies, parts) in launched_parts(PROGRAM).items():
-        if step not in records:
-            continue
-        launches = {study: stored_launches.measured(study, out) for study in studies}
-        for (page, name), make in parts.items():
-            block = make([result for own in launches.values() for result in own])
-            text = pages.get(page) or (root / page).read_text(encoding="utf-8")
-            pages[page] = _with_blocks(text, {name: f"{block}\n\n{machine_line(records[step])}"}, page)
-        for study, own in launches.items():
-            stored_launches.store(study, own, root)
-        if real := launches.get(papers_ranking.STUDY):
-            pages[papers_ranking.SAMPLE_REPORT] = stored_launches.report_page(papers_ranking.STUDY, PROGRAM, real)
+    for step, launched in launched_parts(PROGRAM).items():
+        if step in records:
+            pages |= _publish(launched, machine_line(records[step]), pages, out, root)
     for name, text in pages.items():
         (root / name).write_text(text, encoding="utf-8")
     print(f"figures: wrote {', '.join(pages)}")
@@ -92,18 +90,26 @@ def write(out: Path, root: Path) -> None:
         print(f"figures: kept the figures of these steps, which have no measurement in {out}: {' '.join(kept)}")
 
 
+def _publish(launched: LaunchedParts, machine: str, pages: dict[str, str], out: Path, root: Path) -> dict[str, str]:
+    """Stores the launches, and returns the pages that follow from them. `pages` has those already rewritten."""
+    launches = {study: stored_launches.measured(study, out) for study in launched.studies}
+    results = [result for own in launches.values() for result in own]
+    filled = {}
+    for (page, name), make in launched.parts.items():
+        text = pages.get(page) or (root / page).read_text(encoding="utf-8")
+        filled[page] = _with_blocks(text, {name: f"{make(results)}\n\n{machine}"}, page)
+    if papers_ranking.STUDY in launches:
+        filled[papers_ranking.SAMPLE_REPORT] = stored_launches.report_page(papers_ranking.STUDY, PROGRAM, results)
+    for study, own in launches.items():
+        stored_launches.store(study, own, root)
+    return filled
+
+
 def write_gpu_clusters(root: Path) -> None:
     """These simulations take too long to repeat at every `write`."""
     page = root / "docs/results.md"
     scores = gpu_clusters.all_entries(gpu_clusters.predict(PROGRAM))
     page.write_text(_filled(page, {"GPU clusters": scores}), encoding="utf-8")
-
-
-class LaunchedParts(NamedTuple):
-    """The parts that follow from stored launches alone, by page and name."""
-
-    studies: tuple[stored_launches.Study, ...]
-    parts: dict[tuple[str, str], Callable[[list[Json]], str]]
 
 
 def launched_parts(program: Path) -> dict[str, LaunchedParts]:
