@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 out=out/demo
-echo "demo: this compiles Mergewise and measures which merge strategy overlaps best. The first time takes several minutes."
+echo "demo: this compiles Mergewise and measures which merge strategy overlaps best. The first time takes about 10 minutes on two cores."
 ci/setup.sh --describe
 ci/setup.sh --packages-only
 source ci/support/background.sh

@@ -384,7 +384,7 @@ for part in "${parts[@]}"; do
 done
 if runs commands || runs training || runs cuda_torch || runs newest_torch || runs portable_wheel; then needs=--nightly; fi
 case "${*:-cpu}" in
-  cpu) echo "test: this is the first tier of tests (ci/README.md). After the demo it takes about 7 minutes on two EPYC cores." ;;
+  cpu) echo "test: this is the first tier of tests (ci/README.md). After the demo it takes about 10 minutes on two cores." ;;
   extended) echo "test: this is the second tier of tests (ci/README.md). After the first tier it needs about two hours of CPU time at 2 GHz." ;;
 esac
 ci/setup.sh --describe "$needs"
