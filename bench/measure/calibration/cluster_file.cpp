@@ -3,6 +3,7 @@
 
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
+#include "bench/measure/calibration/calibrate.hpp"
 #include "bench/measure/cluster_check/host_list.hpp"
 
 #include <fmt/format.h>
