@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import stored_launches
-from figure_runs import Json
+from figure_runs import Json, check_undisturbed
 from markdown_text import table, wrapped
 
 # Each key is the name of a config and of the paper's strategy.
@@ -37,15 +37,16 @@ COMPARISONS = (
 def measure(out: Path, record: Json) -> None:
     for study in STUDIES:
         stored_launches.measure(study, out, record)
+        for result in stored_launches.measured(study, out):
+            check_undisturbed(result)
 
 
 def _speed_ups(result: Json, row: Comparison, strategy: str) -> tuple[float, float]:
     """Returns the measured speed-up and the predicted one."""
     cases = {f"{case['strategy']} {(case['compression'] or {}).get('id', 'none')}": case for case in result["cases"]}
     baseline, own = cases[row.baseline], cases[f"{strategy} {row.compressor}"]
-    return baseline["summary"]["median_ns"] / own["summary"]["median_ns"], baseline["predicted_ns"] / own[
-        "predicted_ns"
-    ]
+    measured = baseline["summary"]["median_ns"] / own["summary"]["median_ns"]
+    return measured, baseline["predicted_ns"] / own["predicted_ns"]
 
 
 def all_speed_ups(results: list[Json]) -> str:

@@ -7,7 +7,7 @@ import re
 import shutil
 import sys
 from contextlib import nullcontext
-from statistics import median
+from statistics import geometric_mean, median
 
 import pytest
 from PIL import Image
@@ -61,6 +61,26 @@ def scores_by_ratio(verdict, compressor="none"):
         for score in verdict["scores"]
         if score["compressor"].startswith(compressor)
     }
+
+
+def changes_by_model(verdict, cases, strategy, ratio):
+    """Returns the change in percent on each model."""
+    return {
+        workload["name"].split()[0]: 100 * row["change"]["value"]
+        for ranking in verdict["rankings"]
+        for row in ranking["rows"]
+        if row["label"] == strategy and (workload := cases[row["case"]]["workload"])["requested_comm_ratio"] == ratio
+    }
+
+
+def test_the_scores_follow_from_the_jobs(program):
+    stored = stored_launches.load(standard_scores.STUDY, ROOT)
+    verdict = stored_launches.pooled_verdict(program.path, stored)
+    for ratio in (1, 2):
+        for strategy, score in scores_by_ratio(verdict)[ratio].items():
+            changes = changes_by_model(verdict, stored[0]["cases"], strategy, ratio).values()
+            mean = 100 * (geometric_mean(1 + change / 100 for change in changes) - 1)
+            assert len(changes) == 4 and score == pytest.approx(mean, abs=0.11)
 
 
 @pytest.mark.parametrize("step", figure_pages.launched_parts(figure_runs.PROGRAM))
@@ -121,14 +141,8 @@ def test_the_conclusions_on_the_standard_ranking_are_those_of_rank(program):
 
     assert best_buckets(low) < best_buckets(high) and high["deferred_gather"] < 2 * best_buckets(high)
     assert set(sorted(high, key=high.get)[:2]) == {"fsdp param_dtype=bf16", "megatron param_dtype=bf16"}
-    cases = stored[0]["cases"]
-    best_at_2 = {
-        cases[ranking["baseline"]]["workload"]["name"].split()[0]: 100 * row["change"]["value"]
-        for ranking in verdict["rankings"]
-        for row in ranking["rows"]
-        if row["label"] == "optimal" and cases[row["case"]]["workload"]["requested_comm_ratio"] == 2
-    }
-    assert min(best_at_2["resnet50"], best_at_2["inception_v3"]) > -1.5
+    best_at_2 = changes_by_model(verdict, stored[0]["cases"], "optimal", 2)
+    assert min(best_at_2["resnet50"], best_at_2["inception_v3"]) > -1
     assert best_at_2["densenet121"] < sum(best_at_2.values()) / 2
 
 
