@@ -20,6 +20,8 @@ def measure(command: Sequence[object], count: int, directory: Path, record: Json
             print(f"figures: keeping {launch}; remove it to measure it again", flush=True)
         else:
             _launch(command, launch, record["busy"])
+        if (trust := json.loads((launch / "result.json").read_text())["trust"])["level"] == "distrusted":
+            raise RunRejected(f"{launch} was disturbed ({trust['text']}): remove it, and repeat this step")
     conditions = [json.loads(file.read_text()) for file in sorted(directory.glob("launch-*/conditions.json"))]
     record["busy"] = record["busy"] or any(launch["busy"] for launch in conditions)
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import launches
 from demo_files import report_of, without_this_machine
-from figure_runs import PROGRAM, Json, RunRejected, output_of
+from figure_runs import PROGRAM, Json, output_of
 
 
 class Study(NamedTuple):
@@ -25,11 +25,7 @@ class Study(NamedTuple):
 
 
 def measure(study: Study, out: Path, record: Json) -> None:
-    directory = out / study.config
-    launches.measure([PROGRAM, "run", study.config, *study.flags], study.launches, directory, record)
-    for file in sorted(directory.glob("launch-*/result.json")):
-        if (trust := json.loads(file.read_text())["trust"])["level"] == "distrusted":
-            raise RunRejected(f"{file.parent} was disturbed ({trust['text']}): remove it, and repeat this step")
+    launches.measure([PROGRAM, "run", study.config, *study.flags], study.launches, out / study.config, record)
 
 
 def measured(study: Study, out: Path) -> list[Json]:

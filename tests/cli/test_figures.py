@@ -282,6 +282,18 @@ def test_a_kept_launch_of_another_commit_or_processor_is_refused(tmp_path, commi
         launches.check_kept_launches(tmp_path, commit, cpu)
 
 
+def test_no_launch_follows_a_distrusted_one(program, tmp_path, monkeypatch):
+    def disturbed_run(*command):
+        command[-1].mkdir()
+        (command[-1] / "result.json").write_text(json.dumps({"trust": {"level": "distrusted", "text": "It drifted."}}))
+
+    monkeypatch.setattr(launches, "PROGRAM", program.path)
+    monkeypatch.setattr(launches, "on_hosts", disturbed_run)
+    with pytest.raises(figure_runs.RunRejected, match=r"launch-1 was disturbed \(It drifted"):
+        launches.measure(["run"], 3, tmp_path, {"machine": {"cpu": "Z80"}, "busy": True})
+    assert [launch.name for launch in tmp_path.iterdir()] == ["launch-1"]
+
+
 def test_a_benchmark_that_shared_its_core_is_refused():
     figure_runs.check_had_a_core([{"name": "triad", "cpu_time": 9.9, "real_time": 10}])
     with pytest.raises(figure_runs.RunRejected, match="50% of a core"):
