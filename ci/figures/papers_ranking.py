@@ -29,6 +29,7 @@ STRATEGIES = {
 FRONT_ROWS = ("ddp", "mg_wfbp", "omgs", "mergecomp", "tuned", "robust")
 WARNINGS = {
     "oversubscribed": "The ranks had more threads than cores, which can cost strategies with many buckets extra time.",
+    "sending_is_compute": "In some jobs, sending was mostly work for the cores, so overlap could gain little.",
     "plan_sensitive": "Noise in the calibration can change the buckets, so another launch may measure other ones.",
 }
 SAMPLE_REPORT = "docs/sample-ranking.html"

@@ -96,6 +96,16 @@ def test_a_published_part_follows_from_its_trusted_launches(program, step):
         assert all(result["environment"]["processor"]["model"] in machine for result in stored)
 
 
+# This is nightly because measuring again takes hours, for which a commit that raises the method cannot wait.
+@pytest.mark.nightly
+@pytest.mark.parametrize("step", figure_pages.launched_parts(figure_runs.PROGRAM))
+def test_the_published_launches_have_todays_method(program, tmp_path, step):
+    today = program.json("simulate", "demo", "--out", tmp_path, "--no-report", "--json")["method"]
+    studies = figure_pages.launched_parts(program.path)[step].studies
+    methods = {result["method"] for study in studies for result in stored_launches.load(study, ROOT)}
+    assert methods == {today}, f"run ci/figures.sh {step} write"
+
+
 def test_no_low_curve_of_the_scaling_figure_rises(program):
     stored = stored_launches.load(scaling_figure.STUDY, ROOT)
     curves = {}
@@ -112,16 +122,17 @@ def test_the_readmes_conclusions_are_those_of_rank(program):
     dense, sparse = (
         {row["label"]: row for row in score["rows"]} for score in verdict["scores"] if score["comm_ratio"] is None
     )
+    jobs = {name: papers_ranking.rows_by_model(verdict, stored[0]["cases"], name) for name in ("none", "topk")}
 
-    def proven_gains(compressor, strategy):
-        jobs = papers_ranking.rows_by_model(verdict, stored[0]["cases"], compressor)
-        return {model for model, job in jobs.items() if job[strategy]["change"]["verdict"] == "faster"}
+    def proven(outcome, compressor, strategy):
+        return {model for model, job in jobs[compressor].items() if job[strategy]["change"]["verdict"] == outcome}
 
-    tied = (dense["tuned"], dense["robust"], sparse["tuned"], sparse["robust"], sparse["omgs"])
-    assert all(row["place"] == 1 and not row["noisy"] for row in tied)
-    assert dense["mg_wfbp"]["place"] > 1 and proven_gains("none", "mg_wfbp") == {"densenet121"}
-    assert proven_gains("topk", "omgs") == {"resnet50", "inception_v3", "densenet121"}
-    assert sparse["mergecomp"]["change"]["verdict"] == "slower"
+    assert dense["tuned"]["place"] == sparse["tuned"]["place"] == 1
+    assert dense["tuned"]["change"]["verdict"] == "faster"
+    assert proven("faster", "none", "mg_wfbp") == proven("faster", "topk", "omgs") == {"densenet121"}
+    assert proven("slower", "none", "mg_wfbp") == proven("slower", "topk", "mergecomp") == {"resnet50", "bert_base"}
+    omgs, tuned = (jobs["topk"]["densenet121"][strategy] for strategy in ("omgs", "tuned"))
+    assert omgs["leads"] and tuned["leads"]
 
 
 def test_the_validation_has_the_errors_of_the_readmes_launches():
