@@ -127,7 +127,7 @@ std::string fitted_note(std::span<const StoredLaunch> launches, const StrategyVe
     const nlohmann::json ranges = fitted_ranges(launches, index);
     for (const auto& [key, words] : {std::pair("batch", "batch is"),
                                      {"time_scale", "layer times are scaled by"},
-                                     {"link_slowed_by", "link is slowed by"}}) {
+                                     {"link_slowed_by", "link is slowed by a factor of"}}) {
       if (!ranges.contains(key)) continue;
       const auto [least, greatest] = ranges[key].get<std::pair<double, double>>();
       if (greatest / least <= widest_factor) continue;

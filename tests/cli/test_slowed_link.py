@@ -135,7 +135,8 @@ def test_pooled_launches_name_only_the_job_that_differs_most(program, config):
         (directory / "result.json").write_text(json.dumps(result))
     pooled = program.json("rank", "out/small", "--json")
     (note,) = pooled["notes"]
-    assert note.endswith("at ratio 2, where the link is slowed by 20 to 25.") and note.count("at ratio") == 1
+    assert note.endswith("at ratio 2, where the link is slowed by a factor of 20 to 25.")
+    assert note.count("at ratio") == 1
     assert pooled["cases"][-1]["fitted"] == {"link_slowed_by": [100, 110]}
 
 
