@@ -20,8 +20,7 @@ def measure(command: Sequence[object], count: int, directory: Path, record: Json
             print(f"figures: keeping {launch}; remove it to measure it again", flush=True)
         else:
             _launch(command, launch, record["busy"])
-        if (trust := json.loads((launch / "result.json").read_text())["trust"])["level"] == "distrusted":
-            raise RunRejected(f"{launch} was disturbed ({trust['text']}): remove it, and repeat this step")
+        _check_trust(directory)
     conditions = [json.loads(file.read_text()) for file in sorted(directory.glob("launch-*/conditions.json"))]
     record["busy"] = record["busy"] or any(launch["busy"] for launch in conditions)
 
@@ -42,6 +41,13 @@ def check_kept_launches(directory: Path, commit: str, cpu: str) -> None:
             raise RunRejected(
                 f"{file.parent} was measured on {kept}, expected this machine's {cpu}: remove that launch"
             )
+
+
+def _check_trust(directory: Path) -> None:
+    """Every launch in `directory` gets published, also one that this step did not ask for."""
+    for file in sorted(directory.glob("launch-*/result.json")):
+        if (trust := json.loads(file.read_text())["trust"])["level"] == "distrusted":
+            raise RunRejected(f"{file.parent} was disturbed ({trust['text']}): remove it, and repeat this step")
 
 
 def _launch(command: Sequence[object], directory: Path, busy: bool) -> None:

@@ -305,6 +305,17 @@ def test_no_launch_follows_a_distrusted_one(program, tmp_path, monkeypatch):
     assert [launch.name for launch in tmp_path.iterdir()] == ["launch-1"]
 
 
+def test_a_distrusted_launch_beyond_the_wanted_ones_is_refused(program, tmp_path, monkeypatch):
+    monkeypatch.setattr(launches, "PROGRAM", program.path)
+    environment = {"mergewise": program.json("version", "--json"), "processor": {"model": "Z80"}}
+    for name, level in (("launch-1", "trusted"), ("launch-2", "distrusted")):
+        (tmp_path / name).mkdir()
+        result = {"environment": environment, "trust": {"level": level, "text": ""}}
+        (tmp_path / name / "result.json").write_text(json.dumps(result))
+    with pytest.raises(figure_runs.RunRejected, match="launch-2 was disturbed"):
+        launches.measure(["run"], 1, tmp_path, {"machine": {"cpu": "Z80"}, "busy": True})
+
+
 def test_a_benchmark_that_shared_its_core_is_refused():
     figure_runs.check_had_a_core([{"name": "triad", "cpu_time": 9.9, "real_time": 10}])
     with pytest.raises(figure_runs.RunRejected, match="50% of a core"):
