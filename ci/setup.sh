@@ -45,7 +45,7 @@ need_version() { # NAME OLDEST FOUND
   printf '%s\n' "$2" "${3:-0}" | sort --version-sort --check=quiet ||
     die "this needs $1 $2 or later on PATH, found ${3:-none}: docs/install.md#the-compiler says how to get it"
 }
-need_version 'g++' 16 "$("${CXX:-c++}" -dumpversion 2>/dev/null)"
+need_version 'g++' 16 "$("${CXX:-g++}" -dumpversion 2>/dev/null)"
 need_version CMake 4.4 "$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p')"
 
 # "a?": left out where the distribution has none.

@@ -33,7 +33,6 @@ if [ "$portable" = yes ]; then
 else
   [ -x .venv/bin/python ] || ci/setup.sh
   MERGEWISE_QUICK_BUILD=${MERGEWISE_QUICK_BUILD:-OFF} source ci/support/compiler.sh
-  export CXX=${CXX:-c++} # Python's name for the compiler is another one, which the cache would not know.
   build=build/wheel python=(.venv/bin/python)
 fi
 

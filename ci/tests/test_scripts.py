@@ -142,7 +142,7 @@ def test_the_first_tier_builds_only_its_own_tests(stubbed, asked, built):
     assert (stubbed.root / "builds").read_text() == built
 
 
-@pytest.mark.parametrize("tool, version, need", [("c++", "12", "g++ 16"), ("cmake", "cmake version 3.25.1", "CMake 4.4")])
+@pytest.mark.parametrize("tool, version, need", [("g++", "12", "g++ 16"), ("cmake", "cmake version 3.25.1", "CMake 4.4")])
 def test_the_set_up_refuses_an_older_toolchain_before_it_installs(repository, tool, version, need):
     repository.write(f"bin/{tool}", f"{RUNNER}echo {version}\n").chmod(0o755)
     done = subprocess.run(["ci/setup.sh"], cwd=repository.root, capture_output=True, text=True,
