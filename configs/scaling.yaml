@@ -6,9 +6,9 @@
 name: scaling
 description: Measures the speed-up of MG-WFBP, OMGS-SGD and MergeComp from 1 to 64 ranks, on modeled Ethernet.
 
-# DenseNet has the most tensors for its size, so buckets matter. At batch 512, a host keeps up with an H200.
+# DenseNet has the most tensors for its size, so buckets matter. At a larger batch, an H200 hides nearly all of 10 Gbit/s.
 workloads:
-  - {model: densenet121, batch: 1, batch_on_gpus: 512}
+  - {model: densenet121, batch: 1, batch_on_gpus: 256}
 
 # Each collective really runs among the running processes, and ends no sooner than on that network among that many ranks.
 # A T4, a CPU and an H100 each have one of these networks on which buckets matter.
@@ -25,5 +25,5 @@ search: model    # MergeComp and `tuned` predict their candidate plans, since ti
 # The accelerator's modeled times serve only `simulate` and the estimates of `--dry-run`.
 compute: {mode: gemm, host: none, accelerator: h100}
 
-# Each step is corrected to one speed of the machine, so five are enough.
-iterations: {block: 1, max: 5}
+# That is five samples if each step is corrected to one speed of the machine, and otherwise ten.
+iterations: {block: 1, max: enough}

@@ -41,7 +41,7 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     return named;
   }
   node.allow_keys({"model", "batch", "image_size", "sequence_length", "arithmetic", "lora",
-                   "profile", "file", "comm_ratio", "batch_on_gpus"});
+                   "profile", "file", "comm_ratio", "batch_on_gpus", "keep_batch"});
   WorkloadConfig workload;
   const auto model = node.find("model");
   const auto profile = node.find("profile");
@@ -58,6 +58,8 @@ WorkloadConfig read_workload(const Node& node, const std::filesystem::path& dire
     if (node.find("comm_ratio")) use_batch_of_ratio(workload);
     if (auto batch = node.find("batch_on_gpus"))
       workload.batch_on_gpus = batch->as_integer(1, kMaxBatch);
+    if (auto keep = node.find("keep_batch"); keep && keep->as_bool())
+      workload.batch_rule = BatchRule::kFixed;
     if (auto size = node.find("image_size")) workload.image_size = size->as_integer(1, kMaxSize);
     if (auto length = node.find("sequence_length")) {
       workload.sequence_length = length->as_integer(1, kMaxTokens);

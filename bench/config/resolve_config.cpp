@@ -3,6 +3,7 @@
 
 #include "bench/config/config_keys.hpp"
 #include "bench/core/add_if_new.hpp"
+#include "bench/core/enough_samples.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 
@@ -242,6 +243,26 @@ std::vector<RunConfig::Nccl> supported_sweep(const RunRequest& request, const Gp
       fmt::format("{}: in 'nccl_sweep', {}: {}", request.source.string(), why, kLaterNcclRemedy));
 }
 
+// A link that is only for one host may still be dropped, when the ranks have met.
+bool corrects_every_job(const RunConfig& config) {
+  const auto has_ratio = [](const WorkloadConfig& job) { return job.comm_ratio.has_value(); };
+  const bool may_lose_link = config.link && config.link->scope == LinkScope::kOneHost;
+  return config.corrects_speed() && !may_lose_link &&
+         std::ranges::none_of(config.workloads, has_ratio);
+}
+
+// Such a job could reach its ratio only by another batch or a slower link.
+void check_batches_on_real_link(const RunRequest& request) {
+  const bool searches_batch =
+      request.flags.link == LinkFlag::kReal && compute_mode_of(request) == ComputeMode::kGemm;
+  for (const WorkloadConfig& job : request.workloads) {
+    if (!searches_batch || !job.comm_ratio || job.batch_rule != BatchRule::kFixed) continue;
+    throw InputError(
+        "--link real never slows the link, so a ratio needs its own batch: leave out --batch, or "
+        "--link real");
+  }
+}
+
 void check_collective(const RunRequest& request) {
   const DeviceKind device = device_of(request);
   const std::string expected = collective_library(device);
@@ -280,6 +301,7 @@ std::string accelerator_of(const RunRequest& request) {
 ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& machine,
                               const WorkloadFacts& workloads) {
   check_collective(request);
+  check_batches_on_real_link(request);
   ConfigNotes notes;
   RunConfig config;
   copy_shared_keys(request, config);
@@ -289,6 +311,8 @@ ResolvedConfig resolve_config(const RunRequest& request, const MachineFacts& mac
   // On a single GPU's emulated link, a run skips these settings with any NCCL.
   if (machine.gpus && !config.emulates_peers())
     config.nccl_sweep = supported_sweep(request, *machine.gpus, notes);
+  if (request.takes_enough_samples && corrects_every_job(config))
+    config.iterations.max = std::max(kEnoughCorrectedSamples, config.iterations.block);
   config.nvtx = request.nvtx.value_or(RangeLevel::kOff);
   config.is_profiled = !request.nvtx && machine.is_under_profiler;
 

@@ -71,6 +71,15 @@ struct ConfigVocabulary {
 inline constexpr std::int64_t kMaxLoraRank = 4096;
 inline constexpr int kOneForEachRank = std::numeric_limits<int>::max();
 
+/// What becomes of a workload's batch if its layers are real and must reach a ratio.
+enum class BatchRule {
+  kSearched,
+  /// With `min_backward`, it stays if it fits in memory and the link can be fitted to it.
+  /// `batch_on_gpus` asks for that.
+  kPreferred,
+  kFixed  ///< It stays, or the job is not measured. --batch and `keep_batch` ask for that.
+};
+
 /// One entry of a config's `workloads`: `{model: resnet50, batch: 64}`, `{profile: FILE}` or
 /// `{file: MODEL.yaml}`. Exactly one of `model`, `profile` and `file` is set. The config's paths
 /// are relative to its directory, and are stored here as absolute paths.
@@ -89,9 +98,7 @@ struct WorkloadConfig {
   /// its backward pass. An entry with a list of values is read as one workload for each.
   std::optional<double> comm_ratio{};
   std::int64_t batch_on_gpus = 0;  ///< If it is not 0, use_batches_of() puts it in `batch` on GPUs.
-  /// Whether real layers with a ratio run at `batch` if their link can be fitted to it. Otherwise
-  /// the batch is searched. `batch_on_gpus` and --batch ask for that.
-  bool keeps_batch = false;
+  BatchRule batch_rule = BatchRule::kSearched;
   friend bool operator==(const WorkloadConfig&, const WorkloadConfig&) = default;
 };
 
@@ -114,6 +121,11 @@ struct RatioRule {
   Nanoseconds min_latency_ns = 0;
   /// Whether a ratio counts the compressor's message, and not the uncompressed gradients.
   bool of_compressed = false;
+
+  /// Returns whether the link is fitted to such a batch, before any other batch is tried.
+  [[nodiscard]] bool keeps(BatchRule batch) const {
+    return batch == BatchRule::kFixed || (batch == BatchRule::kPreferred && min_backward_ns > 0);
+  }
   friend bool operator==(const RatioRule&, const RatioRule&) = default;
 };
 
@@ -226,6 +238,12 @@ struct RunConfig : RunKeys {
   [[nodiscard]] int most_running_ranks() const { return running_ranks(std::ranges::max(ranks)); }
   /// Returns whether collectives are held to the times of a modeled network.
   [[nodiscard]] bool holds_collectives() const { return link || networks; }
+  /// Returns whether the steps of a job without a ratio are corrected to one speed of the machine.
+  /// The model must know how long the collectives take, which it does not with other settings of
+  /// NCCL, and a real link drifts with the machine.
+  [[nodiscard]] bool corrects_speed() const {
+    return compute.mode == ComputeMode::kGemm && holds_collectives() && nccl_sweep.empty();
+  }
   /// Returns whether a single process stands for all ranks, so that nothing is really sent.
   [[nodiscard]] bool emulates_peers() const { return processes == 1; }
 

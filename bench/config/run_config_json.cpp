@@ -17,7 +17,9 @@ json workload_json(const WorkloadConfig& workload) {
   if (workload.comm_ratio) object["comm_ratio"] = *workload.comm_ratio;
   if (!object.contains("model")) return object;
   if (workload.batch_on_gpus > 0) object["batch_on_gpus"] = workload.batch_on_gpus;
-  if (workload.comm_ratio && workload.keeps_batch) object["batch_on_gpus"] = workload.batch;
+  const BatchRule rule = workload.comm_ratio ? workload.batch_rule : BatchRule::kSearched;
+  if (rule != BatchRule::kSearched) object.emplace("batch_on_gpus", workload.batch);
+  if (rule == BatchRule::kFixed) object["keep_batch"] = true;
   if (workload.image_size > 0) object["image_size"] = workload.image_size;
   if (workload.sequence_length > 0) object["sequence_length"] = workload.sequence_length;
   if (!workload.arithmetic.empty()) object["arithmetic"] = workload.arithmetic;

@@ -6,6 +6,7 @@
 #include "bench/config/config_readers.hpp"
 #include "bench/config/grad_dtype.hpp"
 #include "bench/core/device_kind.hpp"
+#include "bench/core/enough_samples.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
@@ -79,10 +80,19 @@ std::vector<RunConfig::Nccl> read_nccl_sweep(const Node& node, const std::option
   });
 }
 
+bool asks_for_enough_samples(const Node& iterations) {
+  const auto max = iterations.is_map() ? iterations.find("max") : iterations;
+  return max && max->is_scalar() && as_id(max->text()) == "enough";
+}
+
 RunConfig::Iterations read_iterations(const Node& node) {
   RunConfig::Iterations iterations;
+  const auto samples = [&](const Node& max) {
+    return asks_for_enough_samples(node) ? kEnoughRawSamples
+                                         : small_integer(max, 1, kMaxIterations);
+  };
   if (node.is_scalar()) {
-    iterations.max = small_integer(node, 1, kMaxIterations);
+    iterations.max = samples(node);
     iterations.block = std::min(iterations.block, iterations.max);
     return iterations;
   }
@@ -90,7 +100,7 @@ RunConfig::Iterations read_iterations(const Node& node) {
   const auto block = node.find("block");
   const auto max = node.find("max");
   if (block) iterations.block = small_integer(*block, 1, kMaxIterations);
-  if (max) iterations.max = small_integer(*max, 1, kMaxIterations);
+  if (max) iterations.max = samples(*max);
   if (iterations.max < iterations.block) {
     (max ? *max : *block)
         .fail(fmt::format("max ({}) is smaller than block ({}), expected at least one block",
@@ -144,7 +154,10 @@ void read_settings(const Node& root, const std::filesystem::path& directory,
     request.names_placement = true;
   }
   if (auto node = root.find("buffers")) request.buffers = mode_from<BufferMode>(*node, "buffers");
-  if (auto node = root.find("iterations")) request.iterations = read_iterations(*node);
+  if (auto node = root.find("iterations")) {
+    request.iterations = read_iterations(*node);
+    request.takes_enough_samples = asks_for_enough_samples(*node);
+  }
   if (auto node = root.find("search")) request.search = mode_from<SearchMode>(*node, "search");
   if (auto node = root.find("budget")) request.budget_ns = duration(*node);
   if (auto node = root.find("seed")) {
@@ -307,7 +320,7 @@ void use_batches_of(DeviceKind device, std::vector<WorkloadConfig>& workloads) {
     const std::int64_t on_gpus = std::exchange(workload.batch_on_gpus, 0);
     if (on_gpus == 0 || !is_gpu(device)) continue;
     workload.batch = on_gpus;
-    workload.keeps_batch = true;
+    if (workload.batch_rule == BatchRule::kSearched) workload.batch_rule = BatchRule::kPreferred;
   }
 }
 

@@ -60,6 +60,7 @@ struct RunRequest : RunKeys {
   int ranks_of_one_gpu = 0;
   std::optional<int> processes;  ///< Only a repetition has them, whose `ranks` are final too.
   bool names_placement = false;
+  bool takes_enough_samples = false;  ///< `iterations.max` is the word `enough`.
   ComputeRequest compute;
   std::optional<ComputeRequest> compute_on_gpus;  ///< It replaces `compute` on GPUs.
   std::optional<RangeLevel> nvtx;

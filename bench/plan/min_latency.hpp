@@ -27,9 +27,15 @@ struct MinLatencyLink {
 
 /// How a run brings real layers to their ratio.
 struct RealLayers {
-  bool keeps_batch = false;
+  BatchRule batch_rule = BatchRule::kSearched;
   bool link_follows_batch = false;
 };
+
+/// Returns the link that gives the ratio for a backward pass that must not change. If the link is
+/// too slow for that, the job keeps it and misses its ratio, or is skipped at twice that ratio.
+[[nodiscard]] RatioFit fit_link_to_batch(RatioFit fit, const Profile& profile,
+                                         Nanoseconds backward_ns, const RatioRule& rule,
+                                         RealLayers layers, int ranks_per_host = 1);
 
 /// Returns the fit that a run is expected to find, where the profile's times stand in for its
 /// layers. A `time_scale` then stands for another batch.

@@ -92,6 +92,7 @@ json facts_of(const json& document) {
                                    {"version.mergewise", "/environment/mergewise/version"},
                                    {"version.commit", "/environment/mergewise/git_revision"},
                                    {"version.method", "/method"},
+                                   {"version.blas", "/environment/blas"},
                                    {"version.nccl", "/environment/gpu/libraries/nccl"},
                                    {"version.cublas", "/environment/gpu/libraries/cublas"},
                                    {"version.cudnn", "/environment/gpu/libraries/cudnn"},

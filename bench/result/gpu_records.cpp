@@ -22,6 +22,20 @@ constexpr std::pair<std::uint64_t, const char*> kThrottleReasons[]{
     {0x40, "hw_thermal_slowdown"},
     {0x80, "hw_power_brake_slowdown"}};
 
+std::string layers_text(const GpuCompute& compute) {
+  const std::string layers = "The layers ran in " + compute.precision +
+                             (compute.pace ? " at the pace of eager PyTorch" : "");
+  const int all = compute.cudnn_convolutions + compute.gemm_convolutions;
+  if (all == 0) return layers + ".";
+  if (compute.gemm_convolutions == 0) {
+    return fmt::format("{}, and {} of {} with cuDNN.", layers, all, counted(all, "convolution"));
+  }
+  return fmt::format(
+      "{}, and {} of {} as GEMMs, because {}. GEMMs are often slower than cuDNN, and then hide "
+      "more communication.",
+      layers, compute.gemm_convolutions, counted(all, "convolution"), compute.gemm_reason);
+}
+
 }  // namespace
 
 void GpuClocks::add(const GpuClocks& other) {
@@ -77,17 +91,11 @@ void from_json(const nlohmann::json& in, GpuClocks& clocks) {
 }
 
 std::string compute_text(const GpuCompute& compute) {
-  const std::string layers = "The layers ran in " + compute.precision +
-                             (compute.pace ? " at the pace of eager PyTorch" : "");
-  const int all = compute.cudnn_convolutions + compute.gemm_convolutions;
-  if (all == 0) return layers + ".";
-  if (compute.gemm_convolutions == 0) {
-    return fmt::format("{}, and {} of {} with cuDNN.", layers, all, counted(all, "convolution"));
-  }
+  if (compute.capture_error.empty()) return layers_text(compute);
   return fmt::format(
-      "{}, and {} of {} as GEMMs, because {}. GEMMs are often slower than cuDNN, and then hide "
-      "more communication.",
-      layers, compute.gemm_convolutions, counted(all, "convolution"), compute.gemm_reason);
+      "{} The host called cuDNN directly, which is slower than the usual graphs, because their "
+      "capture failed: {}.",
+      layers_text(compute), compute.capture_error);
 }
 
 }  // namespace mergewise

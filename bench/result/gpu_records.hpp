@@ -13,12 +13,16 @@
 
 namespace mergewise {
 
-/// How a model's layers ran. If the ranks differ, it describes the one with the fewest in cuDNN.
+/// How a model's layers ran. If the ranks differ, it describes the one with the fewest in cuDNN,
+/// and among those one whose capture failed.
 struct GpuCompute {
   std::string precision;
   int cudnn_convolutions = 0;
   int gemm_convolutions = 0;
   std::string gemm_reason{};  ///< why the latter did not use cuDNN, as a clause
+  /// How the former were launched: "graph" or "direct". It is "" without any, and in older results.
+  std::string convolution_launch{};
+  std::string capture_error{};  ///< why they could not be captured as graphs, if that was tried
   /// Only results before method 15 have it: the modeled compute of a step under eager PyTorch.
   double eager_ns = 0;
   std::optional<HostPace> pace{};  ///< of the eager host that held the layers

@@ -57,6 +57,17 @@ void remove_backups(std::vector<fs::path>& backups) {
   backups.clear();
 }
 
+// A report has our name in its title, after the policy that all our templates state. The page of
+// one launch only links to a report. reports/mergewise_report/outputs.py has the same rule.
+bool is_our_page(std::string_view text) {
+  constexpr std::string_view kPolicy =
+      R"(http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline')";
+  constexpr std::string_view kLink = R"(<a href="../report.html">the report of all launches</a>)";
+  const std::string_view head = text.substr(0, text.find("</title>"));
+  const bool is_report = head.contains(kPolicy) && head.contains("Mergewise");
+  return is_report || (head.ends_with("One launch of a Mergewise run") && text.contains(kLink));
+}
+
 }  // namespace
 
 bool has_measurements(const std::vector<CaseRecord>& cases) {
@@ -134,11 +145,9 @@ void keep_foreign_file(const fs::path& file) {
   std::ostringstream content;
   content << std::ifstream(file).rdbuf();
   const std::string_view text = content.view();
-  // Each of our pages has our name in its title, and each document in its schema.
+  // Each of our documents has our name in its schema.
   const bool is_ours =
-      file.extension() == ".html"
-          ? text.contains("</title>") && text.substr(0, text.find("</title>")).contains("Mergewise")
-          : text.contains("\"mergewise/");
+      file.extension() == ".html" ? is_our_page(text) : text.contains("\"mergewise/");
   if (is_ours) return;
   const fs::path backup = back_up_with_timestamp({file}).at(0);
   fs::remove(file);

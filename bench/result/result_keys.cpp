@@ -204,6 +204,8 @@ void fields(auto& io, Is<GpuCompute> auto& compute) {
   io("cudnn_convolutions", compute.cudnn_convolutions);
   io("gemm_convolutions", compute.gemm_convolutions);
   io("gemm_reason", compute.gemm_reason);
+  io("convolution_launch", compute.convolution_launch, kOmit);
+  io("capture_error", compute.capture_error, kOmit);
   io("eager_ns", compute.eager_ns, kOmit);
   io("pace", compute.pace, kOmit);
   io("unpaced_ns", compute.unpaced_ns, kOmit);

@@ -46,6 +46,7 @@ constexpr std::pair<std::string_view, const char*> kFactWords[]{
     {"version.mergewise", "the version of Mergewise"},
     {"version.commit", "the commit of Mergewise"},
     {"version.method", "the `method` of Mergewise's release"},
+    {"version.blas", "the library of the layers"},
     {"version.nccl", "the version of NCCL"},
     {"version.cublas", "the version of cuBLAS"},
     {"version.cudnn", "the version of cuDNN"},

@@ -2,6 +2,7 @@
 // Decides when a benchmark's warm-up is over, and when it has enough samples to stop.
 #pragma once
 
+#include "bench/core/enough_samples.hpp"
 #include "bench/stats/summary.hpp"
 
 #include <cstddef>
@@ -27,7 +28,7 @@ enum class Warmup { kContinue, kStable, kUnstable };
 /// `target`, but not before `min_iterations`. It always ends at `max_iterations`.
 struct StoppingRule {
   double target = 0.02;
-  int min_iterations = 10;
+  int min_iterations = kEnoughRawSamples;
   int max_iterations = 50;
 };
 enum class Stop { kContinue, kTarget, kMaximum };

@@ -70,6 +70,7 @@ std::map<std::string, std::string> machine_context(Testbed& testbed) {
       {"mergewise_method", std::to_string(kResultMethod)},
       {"mergewise_device", device_context(settings, environment)},
       {"mergewise_compute", compute_context(settings)},
+      {"mergewise_blas", fact_text(environment, "/blas")},
       {"mergewise_priority", settings.on_gpus() ? name_of(settings.config.compute.priority) : ""},
       {"mergewise_link", link_context(settings, layout.size())},
 

@@ -19,7 +19,9 @@ namespace mergewise {
 struct ConvolutionCounts {
   int cudnn = 0;
   int gemm = 0;
-  std::string reason{};  ///< why the first of the latter does not use cuDNN, as a clause
+  std::string reason{};         ///< why the first of the latter does not use cuDNN, as a clause
+  bool are_graphs = false;      ///< Each pass of the former is a CUDA graph, and no call of cuDNN.
+  std::string capture_error{};  ///< why they are not, although that was asked for
 };
 
 /// Enqueues forward and backward work on one compute stream, and must outlive that work. Enqueueing

@@ -41,6 +41,8 @@ void check_gemm_memory(const std::vector<LayerWork>& layers, Bytes gradients, in
   check_gemm_memory(make_gemm_plan(layers), gradients, ranks, available);
 }
 
+std::string gemm_library() { return blas_description(); }
+
 int gemm_threads() {
   default_to_one_blas_thread();
   return openblas().get_num_threads();

@@ -8,6 +8,7 @@
 #include "workloads/layer_work.hpp"
 
 #include <memory>
+#include <string>
 #include <vector>
 
 namespace mergewise {
@@ -32,5 +33,7 @@ void check_gemm_memory(const std::vector<LayerWork>& layers, Bytes gradients, in
                        Bytes available = available_memory());
 /// Returns the number of threads that GEMMs use on each rank.
 [[nodiscard]] int gemm_threads();
+/// Names the library of the GEMMs and its kernels. Throws UnsupportedError if it cannot be loaded.
+[[nodiscard]] std::string gemm_library();
 
 }  // namespace mergewise

@@ -106,13 +106,6 @@ class ModelTimer {
   std::vector<Samples> samples_;
 };
 
-std::string blas_description() {
-  const std::string config =
-      openblas().get_config();  // "OpenBLAS 0.3.21 NO_LAPACKE DYNAMIC_ARCH ..."
-  const std::size_t version = config.find(' ', config.find(' ') + 1);
-  return fmt::format("{}, {} kernels", config.substr(0, version), openblas().get_corename());
-}
-
 }  // namespace
 
 LayerMeasurement measure_layer_times(const std::vector<LayerWork>& layers,

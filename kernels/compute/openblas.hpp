@@ -5,6 +5,8 @@
 
 #include <cblas.h>
 
+#include <string>
+
 namespace mergewise {
 
 struct OpenBlas {
@@ -15,8 +17,11 @@ struct OpenBlas {
   decltype(&openblas_get_corename) get_corename;
 };
 
-/// Returns the library, which stays loaded. This is thread-safe. Throws UnsupportedError if the
-/// library cannot be loaded.
+/// Returns the library, which stays loaded. Its kernels use the CPU's vector units, unless
+/// OPENBLAS_CORETYPE names others. The first call may change the environment for a moment, and
+/// later ones are thread-safe. Throws UnsupportedError if the library cannot be loaded.
 [[nodiscard]] const OpenBlas& openblas();
+/// Returns a text such as "OpenBLAS 0.3.21, Haswell kernels". Throws like openblas().
+[[nodiscard]] std::string blas_description();
 
 }  // namespace mergewise

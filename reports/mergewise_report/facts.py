@@ -27,6 +27,7 @@ _COPIED = {
     "nccl_network": "nccl_transport/network",
     "version.mergewise": "mergewise/version",
     "version.commit": "mergewise/git_revision",
+    "version.blas": "blas",
     "version.driver": "gpu/driver",
     **{f"version.{name}": f"gpu/libraries/{name}" for name in ("nccl", "cublas", "cudnn")},
 }

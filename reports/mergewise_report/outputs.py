@@ -8,6 +8,9 @@ from pathlib import Path
 
 from mergewise_report.document import ResultError
 
+_POLICY_OF_PAGES = b"""http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'"""
+_LINK_OF_A_LAUNCH = b'<a href="../report.html">the report of all launches</a>'
+
 
 def reject_input_as_output(output: str | Path, inputs: Iterable[str]) -> None:
     """Raises ResultError if the output is the same file as one of the inputs, even under another name."""
@@ -28,8 +31,10 @@ def reject_foreign_file(path: Path, is_ours: Callable[[bytes], bool]) -> None:
 
 
 def is_our_page(content: bytes) -> bool:
-    head, title_end, _ = content.partition(b"</title>")
-    return bool(title_end) and b"Mergewise" in head
+    """bench/result/result_directory.cpp has the same rule."""
+    head = content.partition(b"</title>")[0]
+    is_report = _POLICY_OF_PAGES in head and b"Mergewise" in head
+    return is_report or (head.endswith(b"One launch of a Mergewise run") and _LINK_OF_A_LAUNCH in content)
 
 
 def is_our_document(content: bytes) -> bool:

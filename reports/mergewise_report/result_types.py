@@ -161,6 +161,7 @@ class Case:
     launches: gpu.Launches | None = None
     gemm_convolutions: int | None = None
     cudnn_convolutions: int = 0
+    convolution_launch: str = ""
     pace: tuple[float, ...] | None = None  # The eager host's ns for a tensor in each pass, and for a collective.
     unpaced_ns: float | None = None  # The step without communication and without that host.
     precision: str = ""  # of real GEMMs on a GPU; "" if the case does not record it

@@ -156,6 +156,7 @@ def _case(node):
         launches=_optional(node.get("launches"), gpu.launches),
         gemm_convolutions=_optional(node.get("compute"), lambda compute: compute["gemm_convolutions"].whole()),
         cudnn_convolutions=_optional(node.get("compute"), lambda part: part.get("cudnn_convolutions").whole()) or 0,
+        convolution_launch=_optional(node.get("compute"), lambda part: part.get("convolution_launch").text()) or "",
         pace=_optional(node.get("compute"), lambda compute: _optional(compute.get("pace"), _pace)),
         unpaced_ns=_optional(node.get("compute"), lambda compute: compute.get("unpaced_ns").number()),
         precision=_optional(node.get("compute"), lambda compute: compute.get("precision").text()) or "",

@@ -4,6 +4,7 @@
 import csv
 import io
 import json
+import re
 import shutil
 import subprocess
 from dataclasses import replace
@@ -184,8 +185,17 @@ def test_an_export_has_the_changes_against_the_baseline(simulated, tmp_path, cap
 
 
 @pytest.mark.gated
-@pytest.mark.parametrize("name", ["scaling.tex", "cases.csv", "report.html"])
-def test_a_file_that_is_not_ours_is_never_replaced(simulated, tmp_path, capsys, monkeypatch, undrawn, name):
+@pytest.mark.parametrize(
+    ("name", "edit"),
+    [
+        ("scaling.tex", lambda text: text + "% edited"),
+        ("scaling.tex", lambda text: re.sub(" Mergewise replaces.*", "", text)),  # Release 0.2.0 had no checksum.
+        ("cases.csv", lambda _: "my own"),
+        ("report.html", lambda _: "my own"),
+        ("report.html", lambda _: "<html><head><title>Notes on our Mergewise report</title></head></html>"),
+    ],
+)
+def test_a_file_that_is_not_ours_is_never_replaced(simulated, tmp_path, capsys, monkeypatch, undrawn, name, edit):
     monkeypatch.setattr(directory, "_write_figure", lambda *_: None)
     result, file = str(shutil.copy(simulated, tmp_path)), tmp_path / name
     words = (
@@ -194,7 +204,7 @@ def test_a_file_that_is_not_ours_is_never_replaced(simulated, tmp_path, capsys, 
         else ["export", result, "--paper", "--csv", "--svg", "--baseline=ddp", "-o", str(tmp_path)]
     )
     assert cli.main(words) == cli.main(words) == 0
-    own = file.read_text() + "% edited" if name == "scaling.tex" else "my own"
+    own = edit(file.read_text())
     file.write_text(own)
     assert cli.main(words) == 2 and name in capsys.readouterr().err and file.read_text() == own
 

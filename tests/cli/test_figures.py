@@ -186,10 +186,10 @@ def test_the_readme_has_todays_prediction_for_mg_wfbp(program, tmp_path):
 
 
 def test_the_readme_has_the_memory_of_its_ranking(program):
-    (needed,) = re.findall(
-        r"Memory: +at least (.*) for each rank", program.run("run", "papers_real", "--dry-run").stdout
-    )
-    assert f"needs {needed} for each" in README
+    """The layers' buffers grow with the CPU's cache, until they hold all operands of a step."""
+    needed = program.json("run", "papers_real", "--dry-run", "--json")["memory_bytes"] / 2**30
+    ((least, most),) = re.findall(r"needs (\d) to (\d) GiB for each", README)
+    assert int(least) <= needed <= int(most)
 
 
 def test_what_the_results_say_of_infiniband_follows_from_the_predictions():

@@ -82,7 +82,7 @@ std::vector<WorkloadConfig> jobs_of_model(const WorkloadConfig& model,
     if (is_listed && !has_same_model(entry, model)) continue;
     WorkloadConfig job = is_listed ? overridden_job(entry, model, has_batch) : model;
     job.comm_ratio = entry.comm_ratio;
-    if (has_batch) job.keeps_batch = true;
+    if (has_batch) job.batch_rule = BatchRule::kFixed;
     if (!is_listed && !has_batch && job.comm_ratio) detail::use_batch_of_ratio(job);
     add_if_new(jobs, job);
   }

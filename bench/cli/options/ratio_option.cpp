@@ -61,6 +61,7 @@ std::vector<WorkloadConfig> with_ratios(const std::vector<WorkloadConfig>& model
   for (const WorkloadConfig& model : models) {
     std::vector<WorkloadConfig> jobs{model};
     if (!has_batch && !ratios.empty()) detail::use_batch_of_ratio(jobs.front());
+    if (has_batch) jobs.front().batch_rule = BatchRule::kFixed;
     use_ratios(jobs, ratios);
     all.append_range(jobs);
   }

@@ -181,6 +181,7 @@ void choose_strategies(const RunArguments& arguments, RunSource& source) {
 }
 
 void choose_limits(const RunArguments& arguments, RunRequest& request) {
+  if (arguments.samples || !arguments.uses_limits) request.takes_enough_samples = false;
   if (arguments.samples) {
     request.iterations.max = *arguments.samples;
     request.iterations.block = std::min(request.iterations.block, *arguments.samples);

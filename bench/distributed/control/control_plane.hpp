@@ -89,6 +89,9 @@ class ControlPlane {
   /// truncated to 127 bytes. Any thread may set the bucket.
   virtual void set_phase(std::string_view phase) = 0;
   virtual void set_bucket(std::int64_t bucket) = 0;
+  /// Says that this rank has finished a piece of a long task. The ranks that wait for it in a
+  /// collective call then start their timeout again. It is wait-free, and any thread may call it.
+  virtual void note_progress() {}
 
   /// Reports this rank's failure to rank 0, waits briefly, and returns the failure that rank 0
   /// chooses. That failure may have another cause, such as the dead peer behind a broken

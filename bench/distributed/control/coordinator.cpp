@@ -10,6 +10,7 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace mergewise::detail {
 namespace {
@@ -111,9 +112,12 @@ void Coordinator::handle(int rank, const Message& message, Stamp at) {
   Member& member = members_[static_cast<std::size_t>(rank)];
   Reader reader(message.body);
   switch (message.kind) {
-    case MessageKind::kStatus:
-      member.status = Status::decode(message.body);
+    case MessageKind::kStatus: {
+      const Status before = std::exchange(member.status, Status::decode(message.body));
+      const bool is_awaited = calls_since_ && !member.call;
+      if (is_awaited && member.status.progress > before.progress) calls_since_ = at;
       return;
+    }
     case MessageKind::kEcho:
       if (member.is_remote) slowdown_.echoed(at, rank, at - reader.number(0, at));
       return;

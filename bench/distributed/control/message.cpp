@@ -210,13 +210,16 @@ RankFailure decode_failure(std::string_view bytes) {
   return failure;
 }
 
-std::string Status::encode() const { return Writer().text(phase).number(bucket).take(); }
+std::string Status::encode() const {
+  return Writer().text(phase).number(bucket).number(progress).take();
+}
 
 Status Status::decode(std::string_view bytes) {
   Reader reader(bytes);
   Status status;
   status.phase = reader.text();
   status.bucket = reader.number();
+  status.progress = reader.number();
   return status;
 }
 

@@ -77,7 +77,7 @@ struct HostInfo {
 [[nodiscard]] HostInfo this_host();
 
 struct Hello {
-  static constexpr std::int64_t kProtocol = 6;
+  static constexpr std::int64_t kProtocol = 7;
   std::int64_t protocol = kProtocol;
   std::string token;     ///< from the rendezvous file; empty for TCP
   std::string instance;  ///< random id; distinguishes a retry from a duplicate process
@@ -117,7 +117,8 @@ struct Reject {
 /// The progress of a rank, which it sends with every heartbeat.
 struct Status {
   std::string phase;
-  std::int64_t bucket = -1;  ///< -1: none
+  std::int64_t bucket = -1;   ///< -1: none
+  std::int64_t progress = 0;  ///< how often it has called ControlPlane::note_progress()
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static Status decode(std::string_view bytes);
 };

@@ -57,6 +57,7 @@ class PlacedRanks : public ControlPlane {
   std::string get(const std::string& key) override { return all_.get(key); }
   void set_phase(std::string_view phase) override { all_.set_phase(phase); }
   void set_bucket(std::int64_t bucket) override { all_.set_bucket(bucket); }
+  void note_progress() override { all_.note_progress(); }
   [[nodiscard]] TimeoutFlag timeout_flag() const override { return all_.timeout_flag(); }
   RankFailure report_failure(const std::string& message) override {
     return all_.report_failure(message);

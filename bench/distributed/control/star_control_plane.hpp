@@ -51,6 +51,7 @@ class StarControlPlane : public ControlPlane {
   void set_bucket(std::int64_t bucket) override {
     bucket_.store(bucket, std::memory_order_relaxed);
   }
+  void note_progress() override { progress_.fetch_add(1, std::memory_order_relaxed); }
   RankFailure report_failure(const std::string& message) override;
   ClockSample sample_clock() override;
 
@@ -69,7 +70,9 @@ class StarControlPlane : public ControlPlane {
   void send_status();
   void give_up_on_rank0(Stamp silence);
   void fail(const RankFailure& failure);
-  [[nodiscard]] Status status() const { return {phase_.read(), bucket_.load()}; }
+  [[nodiscard]] Status status() const {
+    return {.phase = phase_.read(), .bucket = bucket_.load(), .progress = progress_.load()};
+  }
 
   /// These run on the caller's thread.
   /// Returns the first of `count` successive ids.
@@ -89,6 +92,7 @@ class StarControlPlane : public ControlPlane {
   std::string address_ = welcome_.address;
   AtomicPhaseName phase_;
   std::atomic<std::int64_t> bucket_{-1};
+  std::atomic<std::int64_t> progress_{0};
 
   // Only the background thread uses these.
   Stamp heard_ = 0;

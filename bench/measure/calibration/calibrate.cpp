@@ -140,12 +140,19 @@ Nanoseconds pass_time(const Replayer::LayerTimes& run) {
 }
 
 // The second pass decides, because libraries can make a short first one long.
-std::vector<Replayer::LayerTimes> run_passes(Replayer& replayer, std::optional<int> passes) {
-  std::vector<Replayer::LayerTimes> runs = replayer.run_layers(2);
+std::vector<Replayer::LayerTimes> run_passes(ControlPlane& control, Replayer& replayer,
+                                             std::optional<int> passes) {
+  std::vector<Replayer::LayerTimes> runs;
+  const auto run = [&](int count) {
+    for (int pass = 0; pass < count; ++pass) {
+      runs.append_range(replayer.run_layers(1));
+      control.note_progress();
+    }
+  };
+  run(2);
   const bool needs_few = !passes && pass_time(runs[1]) >= kLongStep;
   if (!needs_few) runs.erase(runs.begin());
-  const int further = needs_few ? 1 : passes.value_or(5) - 1;
-  std::ranges::move(replayer.run_layers(further), std::back_inserter(runs));
+  run(needs_few ? 1 : passes.value_or(5) - 1);
   return runs;
 }
 
@@ -156,7 +163,7 @@ Replayer::LayerTimes measure_layers(ControlPlane& control, Replayer* replayer,
   control.barrier();
   std::vector<double> mine;
   if (replayer != nullptr) {
-    const auto runs = run_passes(*replayer, passes);
+    const auto runs = run_passes(control, *replayer, passes);
     std::vector<double> samples(runs.size());
     const auto median_of = [&](const auto& value) {
       for (std::size_t k = 0; k < runs.size(); ++k) samples[k] = value(runs[k]);

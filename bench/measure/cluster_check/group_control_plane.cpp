@@ -43,6 +43,7 @@ class GroupControlPlane final : public ControlPlane {
 
   void set_phase(std::string_view phase) override { whole_.set_phase(phase); }
   void set_bucket(std::int64_t group) override { whole_.set_bucket(group); }
+  void note_progress() override { whole_.note_progress(); }
   [[nodiscard]] TimeoutFlag timeout_flag() const override { return whole_.timeout_flag(); }
   RankFailure report_failure(const std::string& message) override {
     return whole_.report_failure(message);

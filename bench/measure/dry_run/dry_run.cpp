@@ -66,21 +66,20 @@ void use_cpu_times(Workload& workload, RatioRule& rule) {
 // Whether a strategy can be planned depends on which costs exist, and not on their values. So
 // nominal costs can stand in for those that a run calibrates. `job` becomes the job of the result.
 PlannedSet plan_without_calibrating(const RunSettings& settings, CaseSet set, LoadedWorkload& job) {
-  const std::optional<HeldCosts> given = set.shape.held;
-  const auto link = given ? given->link : RunConfig::Link{50, assumed_gbps(settings)};
+  const RunConfig::Link assumed{.a_us = 50, .gbps = assumed_gbps(settings)};
   set.job = &job;
   RatioRule rule = settings.config.ratio_rule;
   if (settings.real_compute && !settings.on_gpus()) use_cpu_times(job.workload, rule);
   const int ranks = set.ranks();
   SetCosts costs = costs_of(settings, set, job.workload,
-                            ranks > 1 ? nominal_costs(link, ranks) : CollectiveCosts());
+                            ranks > 1 ? nominal_costs(assumed, ranks) : CollectiveCosts());
   if (job.ratio && !set.stored()) {
-    const RatioFit fit =
-        predicted_fit(*job.ratio, costs.profile, rule,
-                      {.keeps_batch = settings.real_compute && job.source.keeps_batch,
-                       .link_follows_batch = settings.link_follows_batch()});
+    const RatioFit fit = predicted_fit(
+        *job.ratio, costs.profile, rule,
+        {.batch_rule = settings.real_compute ? job.source.batch_rule : BatchRule::kSearched,
+         .link_follows_batch = settings.link_follows_batch()});
     // A real network may be slower than the assumed one, and then reach the ratio.
-    if (given || job.costs.all_reduce || ranks == 1) job.ratio->skipped = fit.skipped;
+    if (set.shape.held || job.costs.all_reduce || ranks == 1) job.ratio->skipped = fit.skipped;
     job.ratio->slowed = fit.slowed;
     add_waits(costs.profile, set);
     if (const auto ratio = ratio_terms(costs.profile, fit.of_compressed()).ratio())
@@ -253,8 +252,7 @@ std::string dry_run_text(const RunSettings& settings, const DryRun& run) {
     } else if (!set.skipped.empty()) {
       strategies += " (skipped: " + strategies_text(set.skipped) + ")";
     }
-    const bool keeps_batch =
-        job.source.keeps_batch && settings.config.ratio_rule.min_backward_ns > 0;
+    const bool keeps_batch = settings.config.ratio_rule.keeps(job.source.batch_rule);
     const bool chosen = job.ratio && job.ratio->by_batch && !keeps_batch;
     const std::string batch = chosen ? "" : fmt::format(", batch {}", job.workload.batch);
     const std::string network =

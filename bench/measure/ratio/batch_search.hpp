@@ -37,8 +37,10 @@ class BatchSearch {
   [[nodiscard]] std::optional<std::pair<std::int64_t, Nanoseconds>> measured_from(
       Nanoseconds least_ns) const;
 
- private:
+  /// Returns the time of a batch, which the caller knows to fit.
   Nanoseconds time_of(std::int64_t batch);
+
+ private:
   [[nodiscard]] std::int64_t next_batch(Nanoseconds target_ns) const;
 
   Timer backward_;

@@ -38,7 +38,9 @@ RatioJobs::RatioJobs(const std::vector<LoadedWorkload>& workloads, RatioSite sit
     if (!loaded.ratio || !loaded.stored.empty()) continue;
 
     const RatioFit& asked = *loaded.ratio;
-    Job& job = jobs_.emplace_back(Job{&loaded, {1, asked}});
+    const bool has_fixed_batch = loaded.source.batch_rule == BatchRule::kFixed;
+    Job& job = jobs_.emplace_back(
+        Job{&loaded, {has_fixed_batch && asked.by_batch ? loaded.workload.batch : 1, asked}});
     if (const auto known = kept.find(key_of(loaded, site_.ranks)); known != kept.end()) {
       const double slower = known->second.fit.slowed.value_or(SlowedLink{}).factor;
       const RatioTerms terms = ratio_terms(site_.profile(loaded), asked.of_compressed());
@@ -92,8 +94,9 @@ std::vector<FittedJob> RatioJobs::search(const LoadedWorkload& job) {
 
 bool RatioJobs::refit_link(const LoadedWorkload& job, Nanoseconds backward_ns) {
   const auto own = std::ranges::find_if(jobs_, [&](const Job& one) { return &one.fitted == &job; });
-  const bool may_change = own != jobs_.end() && !own->is_kept && own->chosen.fit.by_batch &&
-                          (site_.link_follows_batch || site_.rule.min_backward_ns > 0);
+  const bool may_change =
+      own != jobs_.end() && !own->is_kept && own->chosen.fit.by_batch &&
+      (site_.link_follows_batch || site_.rule.min_backward_ns > 0 || keeps_batch(*own));
   if (!may_change || own->backward_ns == backward_ns) return false;
   // A link at its own rate represents a training and gets advice, which is worth a small miss.
   constexpr double kBearableMiss = 0.1;
@@ -114,7 +117,7 @@ MinLatencyLink RatioJobs::link_of(const Job& job) const {
 }
 
 bool RatioJobs::keeps_batch(const Job& job) const {
-  return job.given->source.keeps_batch && site_.rule.min_backward_ns > 0;
+  return site_.rule.keeps(job.given->source.batch_rule);
 }
 
 bool RatioJobs::adapts_link(const Job& job, const RatioTerms& terms) const {
@@ -152,6 +155,14 @@ void RatioJobs::fit_batch(Job& job, BatchSearch& search) const {
   job.needs_search = false;
   std::int64_t& batch = job.chosen.batch;
   RatioFit& fit = job.chosen.fit = job.given->ratio.value();
+  if (job.given->source.batch_rule == BatchRule::kFixed) {
+    batch = job.given->workload.batch;
+    job.backward_ns = search.time_of(batch);
+    fit = fit_link_to_batch(fit, site_.profile(*job.given), job.backward_ns, site_.rule,
+                            {.link_follows_batch = site_.link_follows_batch},
+                            site_.ranks_per_host(*job.given));
+    return;
+  }
   auto [terms, latency_only] = link_of(job);
   if (keeps_batch(job)) {
     std::tie(batch, job.backward_ns) = search.at_most(job.given->workload.batch);

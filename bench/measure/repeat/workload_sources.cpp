@@ -96,7 +96,8 @@ WorkloadConfig stored_workload_entry(const nlohmann::json& entry) {
                           entry.value("profile", ""),    entry.value("file", ""),
                           entry.value("arithmetic", ""), entry.value("lora", 0)};
   if (entry.contains("comm_ratio")) workload.comm_ratio = entry["comm_ratio"].get<double>();
-  workload.keeps_batch = entry.contains("batch_on_gpus");
+  if (entry.contains("batch_on_gpus")) workload.batch_rule = BatchRule::kPreferred;
+  if (entry.value("keep_batch", false)) workload.batch_rule = BatchRule::kFixed;
   return workload;
 }
 

@@ -87,6 +87,8 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.watches_host = run.on_gpus();
   settings.interleave_compute_alone = !config.nccl_sweep.empty();
   settings.has_link = config.holds_collectives();
+  settings.counts_overruns_apart =
+      settings.has_link && run.on_gpus() && set.asked.shape.running_ranks > 1;
   settings.link = replay.link;
   return settings;
 }

@@ -188,14 +188,18 @@ GradientMemory gradient_memory(const RunSettings& settings, const CaseSet& set) 
 
 std::vector<LayerWork> least_layers(const RunSettings& settings, const LoadedWorkload& job) {
   if (!settings.real_compute) return {};
-  const bool chooses_batch = job.ratio && job.stored.empty();
+  const bool chooses_batch =
+      job.ratio && job.stored.empty() && job.source.batch_rule != BatchRule::kFixed;
   return chooses_batch ? BatchResizer(job).at(1).workload.layers : job.workload.layers;
 }
 
 Bytes set_memory(const RunSettings& settings, const CaseSet& set) {
   const GradientMemory gradients = gradient_memory(settings, set);
-  return std::max(gradients.calibration,
-                  gradients.replay + layer_memory(settings, least_layers(settings, *set.job)));
+  const LoadedWorkload& job = *set.job;
+  const bool keeps_batch = settings.config.ratio_rule.keeps(job.source.batch_rule);
+  const std::vector<LayerWork> layers =
+      keeps_batch ? job.workload.layers : least_layers(settings, job);
+  return std::max(gradients.calibration, gradients.replay + layer_memory(settings, layers));
 }
 
 }  // namespace mergewise

@@ -18,11 +18,12 @@ struct GradientMemory {
 [[nodiscard]] GradientMemory gradient_memory(const RunSettings& settings, const CaseSet& set);
 
 /// Returns the real layers that must fit, and none for simulated compute. A ratio chooses among the
-/// batches that fit, so its job needs only those of batch 1.
+/// batches that fit, so its job needs only those of batch 1, unless its batch is fixed.
 [[nodiscard]] std::vector<LayerWork> least_layers(const RunSettings& settings,
                                                   const LoadedWorkload& job);
 
-/// Returns the bytes that a rank needs for the set's gradients and least_layers().
+/// Returns the bytes that a rank needs for the set's gradients, and for its layers at the batch
+/// that the job keeps, or else for least_layers().
 [[nodiscard]] Bytes set_memory(const RunSettings& settings, const CaseSet& set);
 
 }  // namespace mergewise

@@ -17,12 +17,10 @@
 namespace mergewise {
 namespace {
 
-// A real link drifts with the machine, and a ratio's link is fitted to it. The model must know how
-// long the collectives take, which it does not with a user's costs or with other settings of NCCL.
+// A ratio's link is fitted to the machine, and a user's costs need not be those of the link.
 bool corrects_speed(const RunSettings& settings, const LoadedWorkload& job) {
   const bool has_given_costs = job.costs.all_reduce && job.stored.empty();
-  return settings.real_compute && settings.config.holds_collectives() && !job.ratio &&
-         !has_given_costs && settings.config.nccl_sweep.empty();
+  return settings.config.corrects_speed() && !job.ratio && !has_given_costs;
 }
 
 // Adds what only the result needs. The other ranks wait tens of milliseconds for each case.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/run/records.hpp"
 
+#include "bench/core/enough_samples.hpp"
 #include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 #include "bench/cost/two_rounds.hpp"
@@ -29,7 +30,6 @@
 namespace mergewise {
 namespace {
 
-constexpr std::size_t kFewSamples = 10;
 // If collectives that end later than the emulated link allows cost more than this share of the
 // step, the machine's speed was measured instead of the link's.
 constexpr double kMachineBound = 0.05;
@@ -104,12 +104,11 @@ void set_flags(CaseRecord& record, bool cut_short) {
   }
 }
 
-// Five corrected samples vary less than ten raw ones.
 void flag_samples(CaseRecord& record) {
   const Timing& timed = record.timed;
   if (drifts(stated_rounds(timed))) record.outcome.flags.add(Flag::kDrift);
-  const std::size_t samples = timed.samples_ns.size();
-  const std::size_t enough = timed.corrected ? kMinSamplesForInterval : kFewSamples;
+  const auto samples = std::ssize(timed.samples_ns);
+  const int enough = timed.corrected ? kEnoughCorrectedSamples : kEnoughRawSamples;
   if (samples > 0 && samples < enough) record.outcome.flags.add(Flag::kFewSamples);
 }
 

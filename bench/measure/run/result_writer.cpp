@@ -18,6 +18,11 @@
 
 namespace mergewise {
 
+Stamp pause_after_write(Stamp took, int period_in_writes) {
+  constexpr Stamp kLongestPause = 30'000'000'000;
+  return std::min((period_in_writes - 1) * took, kLongestPause);
+}
+
 ResultWriter::ResultWriter(std::filesystem::path directory, Result base)
     : directory_(std::move(directory)), result_(std::move(base)) {}
 
@@ -60,13 +65,14 @@ void ResultWriter::write_and_schedule_next() {
   const Stamp begin = now();
   write();
   const Stamp took = now() - begin;
+  const auto after = [&](int writes) { return begin + took + pause_after_write(took, writes); };
   const bool starts_a_set = partial_.empty();
   if (took >= kLongWrite) {
-    next_write_ = begin + 100 * took;
+    next_write_ = after(100);
   } else {
-    next_write_ = starts_a_set ? 0 : begin + 20 * took;
+    next_write_ = starts_a_set ? 0 : after(20);
   }
-  if (starts_a_set) next_set_write_ = took >= kLongWrite ? begin + 20 * took : 0;
+  if (starts_a_set) next_set_write_ = took >= kLongWrite ? after(20) : 0;
 }
 
 std::string ResultWriter::saved_files_message() const {

@@ -14,6 +14,11 @@
 
 namespace mergewise {
 
+/// Returns the nanoseconds without a write after one that `took` so many, if writing is to take one
+/// in `period_in_writes` parts of the time. A disk that stalled once suspends saving for 30 s at
+/// most.
+[[nodiscard]] Stamp pause_after_write(Stamp took, int period_in_writes);
+
 /// Only rank 0 has a writer. It is thread-safe, because the control plane's thread may call
 /// abandon() while the main thread adds cases. A failed write does not throw, but check_saved()
 /// reports it.

@@ -447,6 +447,7 @@ ExitCode run_calibration(const CalibrationRequest& request, const RankIdentity& 
   const auto control = ControlPlane::connect(
       identity, rendezvous, network, [&](const RankFailure& failure) { shutdown.fail(failure); });
   shutdown.remove_rendezvous_dir(rendezvous);
+  backend->on_prepared_layer([&control] { control->note_progress(); });
   CalibrationRecord record;
   bool finished = false;
   std::string rejection;

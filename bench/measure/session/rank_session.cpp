@@ -25,6 +25,7 @@ void RankSession::connect() {
   control_ = ControlPlane::connect(address_.identity, address_.rendezvous, address_.network,
                                    [this](const RankFailure& failure) { shutdown_.fail(failure); });
   shutdown_.remove_rendezvous_dir(address_.rendezvous);
+  backend_->on_prepared_layer([this] { control_->note_progress(); });
   const RunConfig& asked = asked_.config;
   settings_.emplace(RunSettings{control_->single_host() ? asked : on_several_hosts(asked),
                                 asked_.workloads, asked_.networks});

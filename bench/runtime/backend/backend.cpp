@@ -45,7 +45,7 @@ GpuOptions gpu_options(const RunConfig& config) {
 std::unique_ptr<Backend> make_backend(DeviceKind device, const RankIdentity& identity,
                                       const GpuOptions& gpu) {
   if (is_gpu(device)) return load_gpu_module().make_backend(identity, gpu);
-  return make_host_backend();
+  return make_host_backend(gpu.compute.mode);
 }
 
 nlohmann::json environment_of(const Backend& backend) {

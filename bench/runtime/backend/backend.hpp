@@ -24,6 +24,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -80,6 +81,8 @@ class Backend {
   /// messages can name it. The hook may be empty.
   [[nodiscard]] virtual Replayer::BucketHook make_bucket_hook(ControlPlane& control) = 0;
 
+  /// Takes what make_real_compute() calls after each layer whose preparation may take seconds.
+  virtual void on_prepared_layer(std::function<void()> /*call*/) {}
   /// Creates compute that runs the layers' real GEMMs and memory-bound operations. `layers` is in
   /// forward order. backward_layers[t] lists the layers whose backward work produces tensor t.
   [[nodiscard]] virtual std::unique_ptr<Compute> make_real_compute(
@@ -117,7 +120,8 @@ struct GpuOptions {
 };
 [[nodiscard]] GpuOptions gpu_options(const RunConfig& config);
 
-[[nodiscard]] std::unique_ptr<Backend> make_host_backend();
+/// With real layers, it describes their library from the start, and else once it has used that.
+[[nodiscard]] std::unique_ptr<Backend> make_host_backend(ComputeMode layers = ComputeMode::kTimed);
 /// Creates this rank's backend for a `device`. Throws UnsupportedError if that device is
 /// not available.
 [[nodiscard]] std::unique_ptr<Backend> make_backend(DeviceKind device, const RankIdentity& identity,

@@ -186,11 +186,14 @@ class GpuBackend final : public Backend {
     return {};
   }
 
+  void on_prepared_layer(std::function<void()> call) override {
+    on_prepared_layer_ = std::move(call);
+  }
   [[nodiscard]] std::unique_ptr<Compute> make_real_compute(
       const std::vector<LayerWork>& layers,
       std::vector<std::vector<std::size_t>> backward_layers) override {
     return make_cuda_gemm_compute(*device_, layers, std::move(backward_layers), precision_,
-                                  cudnn_.get(), convolution_launch_);
+                                  cudnn_.get(), convolution_launch_, on_prepared_layer_);
   }
   // Each rank has its own GPU and checks only that one, so the number of ranks does not matter.
   void check_memory(const std::vector<LayerWork>& layers, Bytes gradients,
@@ -235,6 +238,7 @@ class GpuBackend final : public Backend {
   NcclOptions nccl_;
   ActivityModuleFunction* const watch_;  // null where it is not wanted
   const bool records_choices_;
+  std::function<void()> on_prepared_layer_;
 };
 
 class NvidiaModule final : public GpuModule {

@@ -11,6 +11,8 @@
 #include "kernels/compress/host_compressor.hpp"
 #include "kernels/compute/gemm_compute.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include <utility>
 
 namespace mergewise {
@@ -18,7 +20,12 @@ namespace {
 
 class HostBackend final : public Backend {
  public:
+  explicit HostBackend(ComputeMode layers) : runs_gemms_(layers == ComputeMode::kGemm) {}
+
   [[nodiscard]] Device& device() override { return *device_; }
+  void describe(nlohmann::json& environment) const override {
+    if (runs_gemms_) environment["blas"] = gemm_library();
+  }
 
   [[nodiscard]] Connection connect(ControlPlane& control, int ranks, const NetworkOptions& network,
                                    const std::optional<HeldNetwork>& held) override {
@@ -51,6 +58,7 @@ class HostBackend final : public Backend {
   [[nodiscard]] std::unique_ptr<Compute> make_real_compute(
       const std::vector<LayerWork>& layers,
       std::vector<std::vector<std::size_t>> backward_layers) override {
+    runs_gemms_ = true;
     return make_gemm_compute(layers, std::move(backward_layers));
   }
   void check_memory(const std::vector<LayerWork>& layers, Bytes gradients,
@@ -78,10 +86,13 @@ class HostBackend final : public Backend {
 
  private:
   std::unique_ptr<Device> device_ = make_host_device();
+  bool runs_gemms_;
 };
 
 }  // namespace
 
-std::unique_ptr<Backend> make_host_backend() { return std::make_unique<HostBackend>(); }
+std::unique_ptr<Backend> make_host_backend(ComputeMode layers) {
+  return std::make_unique<HostBackend>(layers);
+}
 
 }  // namespace mergewise

@@ -36,13 +36,24 @@ GpuCompute gather_compute(ControlPlane& control, const Compute* compute,
     auto worst = nlohmann::json::parse(all.front()).get<GpuCompute>();
     for (std::size_t rank = 1; rank < all.size(); ++rank) {
       const auto theirs = nlohmann::json::parse(all[rank]).get<GpuCompute>();
-      if (theirs.gemm_convolutions <= worst.gemm_convolutions) continue;
+      const auto faults = [](const GpuCompute& one) {
+        return std::pair(one.gemm_convolutions, !one.capture_error.empty());
+      };
+      if (faults(theirs) <= faults(worst)) continue;
       worst = theirs;
-      worst.gemm_reason += " on rank " + std::to_string(rank);
+      for (std::string* const reason : {&worst.gemm_reason, &worst.capture_error}) {
+        if (!reason->empty()) *reason += " on rank " + std::to_string(rank);
+      }
     }
     return nlohmann::json(worst).dump();
   };
-  const nlohmann::json mine = GpuCompute{precision, own.cudnn, own.gemm, own.reason};
+  const char* const launch = own.are_graphs ? "graph" : "direct";
+  const nlohmann::json mine = GpuCompute{.precision = precision,
+                                         .cudnn_convolutions = own.cudnn,
+                                         .gemm_convolutions = own.gemm,
+                                         .gemm_reason = own.reason,
+                                         .convolution_launch = own.cudnn > 0 ? launch : "",
+                                         .capture_error = own.capture_error};
   return nlohmann::json::parse(control.combine(mine.dump(), choose_worst)).get<GpuCompute>();
 }
 

@@ -303,19 +303,23 @@ void Replayer::enqueue_collective(const Pass& pass, std::size_t index) {
   }
   open(pass, Lane::kCommunication);
   const Range range = open_range(communication, pass, RangeKind::kCollective, index);
-  if (compressor_) {
-    enqueue_stages(pass, index);
-  } else if (is_norm(bucket.planned)) {
-    communicator_.all_reduce(pass.plan.norm->data(), 1, DType::kFloat32, communication);
-  } else {
-    enqueue_uncompressed(pass, index);
-  }
+  enqueue_transfer(pass, index);
   close(pass, Activity::kTransfer, index);
   for (const std::size_t part : bucket.carries) {
     if (pass.order != nullptr) mark_usable(*pass.order, pass.plan, part, communication);
     communication.record(*pass.plan.buckets[part].done);
   }
   if (pass.spans != nullptr) pass.spans->resume_compute();
+}
+
+void Replayer::enqueue_transfer(const Pass& pass, std::size_t index) {
+  if (compressor_) {
+    enqueue_stages(pass, index);
+  } else if (is_norm(pass.plan.buckets[index].planned)) {
+    communicator_.all_reduce(pass.plan.norm->data(), 1, DType::kFloat32, *communication_stream_);
+  } else {
+    enqueue_uncompressed(pass, index);
+  }
 }
 
 void Replayer::enqueue_uncompressed(const Pass& pass, std::size_t index) {

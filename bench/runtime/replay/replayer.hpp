@@ -193,6 +193,8 @@ class Replayer {
   /// Runs one iteration, and returns how long the calling thread took to enqueue it. It lets the
   /// streams drain every few layers, outside that time, so a full launch queue adds nothing.
   [[nodiscard]] Nanoseconds time_enqueueing(PreparedPlan& plan);
+  /// Sends the plan's buckets once, back to back, while the compute stream is idle.
+  void run_collectives(PreparedPlan& plan);
   /// The times of compute alone, measured with an event after each forward step and each tensor.
   struct LayerTimes {
     Nanoseconds forward_ns = 0;                 ///< of the pass
@@ -275,6 +277,7 @@ class Replayer {
   void enqueue_communicating_backward(const Pass& pass);
   void enqueue_waiting_forward(const Pass& pass);
   void enqueue_collective(const Pass& pass, std::size_t index);
+  void enqueue_transfer(const Pass& pass, std::size_t index);
   void enqueue_uncompressed(const Pass& pass, std::size_t index);
   void enqueue_early_micro_batch(const Pass& pass);
   void enqueue_pause(const Pass& pass, std::size_t index);

@@ -217,6 +217,21 @@ Nanoseconds Replayer::time_enqueueing(PreparedPlan& plan) {
   return static_cast<Nanoseconds>(end - begin - drained);
 }
 
+// The buffers of messages are shared with other plans, so the buckets are compressed first.
+void Replayer::run_collectives(PreparedPlan& plan) {
+  const BlockRange block = ranges_.open_block();
+  begin_block(plan, 1);
+  const Pass pass{.plan = plan, .backward_start = *backward_starts_[0], .spans = nullptr};
+  compute_.resume(*compute_stream_);
+  for (const std::size_t i : plan.ready_order) enqueue_packing(pass, i);
+  synchronize();
+  for (std::size_t i = 0; i < plan.buckets.size(); ++i) {
+    if (!plan.buckets[i].carries.empty()) enqueue_transfer(pass, i);
+  }
+  if (plan.messages) compressor_->end_iteration();
+  end_block(plan);
+}
+
 std::vector<Replayer::LayerTimes> Replayer::run_layers(int iterations) {
   const BlockRange block = ranges_.open_block();
   const std::size_t steps = compute_.forward_steps();

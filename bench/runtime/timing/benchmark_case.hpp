@@ -50,6 +50,9 @@ struct BenchmarkSettings {
   std::function<bool()> stop_requested;  ///< a signal arrived on this rank
   bool has_link = false;                 ///< on any rank
   const EmulatedLink* link = nullptr;    ///< this rank's, unless a case has its own
+  /// Among several GPUs, the link's wait queues behind the running layer, and would count that as
+  /// an overrun. The overruns then come from one pass of the collectives without layers.
+  bool counts_overruns_apart = false;
   bool graphs = false;           ///< iterations are launched as graphs, where the device has them
   WatchActivity watch_activity;  ///< empty if device activity is not recorded
   /// The speed of real compute varies. Compute alone then runs in the rounds too, and no case stops
@@ -76,8 +79,9 @@ struct BenchmarkCaseResult {
   std::vector<Nanoseconds> samples_ns;
   std::vector<Nanoseconds> forward_ns;  ///< of each sample of real compute, where it is known
   std::vector<std::size_t> rounds;      ///< the number of samples in each
-  /// For each round, a bound on what an emulated link added to a step by ending late. That is the
-  /// least of any rank, because the others' collectives also wait for the last rank.
+  /// For each round, or for that pass, a bound on what an emulated link added to a step by ending
+  /// late. That is the least of any rank, because the others' collectives also wait for the last
+  /// rank.
   std::vector<Nanoseconds> overruns_ns;
   bool settled = false;  ///< It needs no warm-up, or two successive blocks of it agreed.
   std::string stopped;   ///< "target", "max", "budget", "signal"

@@ -151,7 +151,18 @@ void TimedCase::add_overrun(const LinkCounts& before, std::size_t steps) {
   result_.overruns_ns.push_back(least.step_ns);
 }
 
+void TimedCase::count_overruns_without_layers() {
+  begin_pass("timing the link", "link");
+  if (replayer_ != nullptr) replayer_->make_ready(plan_);
+  const LinkCounts before = link_counts();
+  ranks_.control().barrier();
+  if (replayer_ != nullptr) replayer_->run_collectives(plan_);
+  add_overrun(before, 1);
+}
+
 void TimedCase::time_block(int max_steps, std::size_t index) {
+  if (settings_.counts_overruns_apart && result_.overruns_ns.empty())
+    count_overruns_without_layers();
   begin_pass("measuring", "measurement", [index, call = settings_.while_measuring] {
     if (call) call(index);
   });
@@ -161,7 +172,7 @@ void TimedCase::time_block(int max_steps, std::size_t index) {
   const bool records = records_timed_steps_ && recorded_steps_ < kRecordedSamples;
   const auto steps = records ? record_block(count) : ranks_.run_block(plan_, count);
   result_.forward_ns.append_range(ranks_.forward_times());
-  if (settings_.has_link) add_overrun(before, steps.size());
+  if (settings_.has_link && !settings_.counts_overruns_apart) add_overrun(before, steps.size());
   result_.samples_ns.append_range(steps);
   result_.rounds.push_back(steps.size());
 

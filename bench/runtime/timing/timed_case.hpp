@@ -74,6 +74,7 @@ class TimedCase {
   }
   [[nodiscard]] LinkCounts link_counts() const;
   [[nodiscard]] std::vector<Nanoseconds> record_block(int steps);
+  void count_overruns_without_layers();
   void add_overrun(const LinkCounts& before, std::size_t steps);
 
   Lockstep& ranks_;

@@ -167,11 +167,11 @@ SimulatedWorkload at_requested_ratio(Scenario scenario, const RatioRule& rule) {
   try {
     const auto& real = scaled.real_layers;
     // A searched batch is unknown, so scaled times on the config's own link stand for it.
-    const bool has_own_batch = real && real->keeps_batch && rule.min_backward_ns > 0;
+    const bool has_own_batch = real && rule.keeps(real->batch_rule);
     fit = has_own_batch
               ? predicted_fit(fit, profile_of(scenario), rule, *real)
               : fit_simulated_layers(fit, profile_of(scenario), rule, ranks_per_node(scenario));
-    fit.by_batch = has_own_batch && fit.slowed && std::abs(fit.time_scale - 1) < 1e-6;
+    fit.by_batch = has_own_batch && std::abs(fit.time_scale - 1) < 1e-6;
   } catch (const InputError&) {
     return scaled;  // Its cases are skipped with this error, when they ask for their profile.
   }

@@ -198,7 +198,7 @@ std::vector<SimulatedWorkload> load_one(const WorkloadConfig& workload,
           modeled, model, accelerator, as_in_a_run(device, *model, run->compute), config));
       own.has_bf16 = device.bf16 != nullptr;
       own.model_id = resolve_model(workload).id;
-      own.real_layers = {.keeps_batch = workload.keeps_batch,
+      own.real_layers = {.batch_rule = workload.batch_rule,
                          .link_follows_batch = run->link && run->link->follows_batch};
       continue;
     }

@@ -8,6 +8,7 @@
 #include "workloads/layer_work.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -35,13 +36,15 @@ enum class ConvolutionLaunch {
 /// cuBLAS loads its kernels. Call resume() before an iteration's first pass, since it also makes
 /// the GPU current on the calling thread. The device must outlive the replay.
 /// With `cudnn`, which must outlive the replay too, convolutions run through that library. Their
-/// algorithms are chosen here, and a layer that it cannot run keeps its GEMMs.
+/// algorithms are chosen here, and a layer that it cannot run keeps its GEMMs. That may take
+/// seconds for each, after which `on_prepared_layer` is called unless it is empty.
 /// Throws BackendError with the required size if the GPU has too little free memory, and with the
 /// layer's name if a call fails. Throws UnsupportedError if the GPU lacks the precision.
 [[nodiscard]] std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
     std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision,
-    Cudnn* cudnn = nullptr, ConvolutionLaunch launch = ConvolutionLaunch::kDirect);
+    Cudnn* cudnn = nullptr, ConvolutionLaunch launch = ConvolutionLaunch::kDirect,
+    const std::function<void()>& on_prepared_layer = {});
 
 /// Throws BackendError with the required size if the GPU's free memory cannot hold the buffers of
 /// these layers, of which there may be none, plus `gradients` bytes.

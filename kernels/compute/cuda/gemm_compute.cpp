@@ -35,7 +35,8 @@ class CudaGemmCompute final : public PlannedCompute {
   }
 
   // Moves the convolutions to cuDNN, as far as it takes them, and counts both kinds.
-  void prepare_convolutions(const std::vector<LayerWork>& layers, Cudnn* cudnn) {
+  void prepare_convolutions(const std::vector<LayerWork>& layers, Cudnn* cudnn,
+                            const std::function<void()>& on_prepared_layer) {
     cudnn_ = cudnn;
     if (plan().workspace > 0) workspace_ = device_.allocate(plan().workspace);
     for (std::size_t i = 0; i < layers.size(); ++i) {
@@ -43,11 +44,13 @@ class CudaGemmCompute final : public PlannedCompute {
       const std::string why_not = try_cudnn(layers[i], i);
       ++(why_not.empty() ? counts_.cudnn : counts_.gemm);
       if (counts_.reason.empty()) counts_.reason = why_not;
+      if (on_prepared_layer) on_prepared_layer();
     }
     if (counts_.cudnn == 0) workspace_.reset();
   }
 
-  // cuDNN may refuse to be captured, and is then called directly.
+  // cuDNN may refuse to be captured. All passes then call it directly, so that one word tells how
+  // they were launched.
   void capture_convolutions() {
     if (convolutions_.empty()) return;
     capture_stream_ = device_.create_stream(StreamRole::kCompute);
@@ -55,8 +58,11 @@ class CudaGemmCompute final : public PlannedCompute {
       for (auto& [pass, own] : convolutions_)
         own.graph =
             device_.capture({capture_stream_.get()}, [&] { call_cudnn(*capture_stream_, own); });
-    } catch (const BackendError&) {
+      counts_.are_graphs = true;
+    } catch (const BackendError& error) {
       static_cast<void>(cudaGetLastError());  // The next launch would be blamed for it.
+      for (auto& [pass, own] : convolutions_) own.graph.reset();
+      counts_.capture_error = error.what();
     }
   }
 
@@ -191,14 +197,14 @@ void check_cuda_memory(CudaDevice& device, const std::vector<LayerWork>& layers,
 std::unique_ptr<Compute> make_cuda_gemm_compute(
     CudaDevice& device, const std::vector<LayerWork>& layers,
     std::vector<std::vector<std::size_t>> backward_layers, GemmPrecision precision, Cudnn* cudnn,
-    ConvolutionLaunch launch) {
+    ConvolutionLaunch launch, const std::function<void()>& on_prepared_layer) {
   if (const std::string why = unsupported_by_gpu(device.gpu(), precision); !why.empty())
     throw UnsupportedError(why + ": use fp32");
   check_cuda_memory(device, layers, 0, cudnn != nullptr, stored_as(precision));
   auto compute = std::make_unique<CudaGemmCompute>(
       device, make_gpu_plan(layers, cudnn != nullptr, stored_as(precision), cache_of(device)),
       std::move(backward_layers), precision);
-  compute->prepare_convolutions(layers, cudnn);
+  compute->prepare_convolutions(layers, cudnn, on_prepared_layer);
   if (launch == ConvolutionLaunch::kGraph) compute->capture_convolutions();
   return compute;
 }

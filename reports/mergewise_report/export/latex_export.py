@@ -60,9 +60,9 @@ def latex_tables(tables: Iterable[tuple[FigureTable, str]]) -> str:
 
 
 def is_unedited(text: str) -> bool:
-    """Whether the text is still as an export wrote it. Earlier builds wrote no checksum."""
+    """Whether the text is still as an export wrote it. Without a checksum, nobody can tell."""
     heading, _, body = text.partition("\n")
-    return f"{heading}\n" in (_heading(body), f"{_PACKAGES}\n")
+    return f"{heading}\n" == _heading(body)
 
 
 def _heading(body: str) -> str:

@@ -278,6 +278,7 @@ def measurements(result: Result) -> list[Measurement]:
         if "throttled" in case.flags:
             options["throttling"] = "yes"
         options |= nonempty_fields({"exchange": case.topology})  # It follows the hosts, unless an option sets it.
+        options |= nonempty_fields({"launch of convolutions": case.convolution_launch})
         found.append(
             Measurement(
                 fields,

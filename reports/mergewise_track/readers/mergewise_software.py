@@ -16,6 +16,7 @@ _SHORT_NAMES = {
     "version.mergewise": "mergewise",
     "version.commit": "revision",
     "version.driver": "driver",
+    "version.blas": "BLAS",
     "version.cublas": "cuBLAS",
     "version.cudnn": "cuDNN",
     "nccl_network": "NCCL's network",

@@ -18,6 +18,7 @@ class Context(Struct):
     mergewise_link: str | None = None
     mergewise_host_names: str | None = None
     mergewise_nccl: str | None = None
+    mergewise_blas: str | None = None
     mergewise_version: str | None = None
     # Earlier builds lack these.
     mergewise_method: str = "1"
@@ -43,6 +44,7 @@ class Counters(Struct, kw_only=True):
 def software_of(context: Context) -> dict[str, str | None]:
     return {
         "NCCL": context.mergewise_nccl,
+        "BLAS": context.mergewise_blas,
         "mergewise": context.mergewise_version,
         # A fact of the run counts as changed only if both sides record it.
         option_key(RUN, "network for NCCL"): context.mergewise_nccl_network,

@@ -246,16 +246,23 @@ def test_one_gpu_and_two_stand_for_the_same_ranks(version, machine):
     efficiencies = []
     for gpus in (1, 2):
         variables = clock_variables(BUILD, machine.directory, gpus, "h100") | OTHER_NCCL
-        point = ("--model", "resnet50", "--ranks", "1,16", "--cluster", "ethernet_10g", "--strategy", "ddp,single")
-        words = ("run", "scaling", "--device", "cuda", *point, "--compressor", "none", "--samples", 3, "--out", ".")
+        point = ("--model", "resnet50", "--ranks", "1,16", "--cluster", "ethernet_10g", "--strategy", "ddp,single,wfbp")
+        words = ("run", "scaling", "--device", "cuda", *point, "--compressor", "none", "--out", ".")
         output = machine.call(BUILD / "bin/mergewise", *words, **variables)
         assert ("a kernel emulates NCCL" in output) == (gpus == 1)
         result = machine.result()
+        assert result["trust"]["level"] == "trusted", result["trust"]
         held = [pair for pair in zip(result["cases"], result["verdict"]["rows"], strict=True) if pair[0]["ranks"] > 1]
         assert {(case["ranks"], case["running_ranks"], case["status"]) for case, _ in held} == {(16, gpus, "ok")}
         efficiencies.append({case["strategy"]: row["efficiency"]["value"] for case, row in held})
     assert efficiencies[0] == pytest.approx(efficiencies[1], rel=0.05)
     assert efficiencies[0]["single"] < efficiencies[0]["ddp"] < 0.9
+
+
+def test_gpus_whose_own_link_is_slower_than_the_named_network_say_so(run):
+    job = ("--model", "vgg16", "--batch", 8, "--ranks", 2, "--cluster", "ethernet_400g", "--compressor", "none")
+    _, result = run(2, "t4", "scaling", *job, "--strategy", "single")
+    assert result["trust"]["causes"] == ["machine_bound"]
 
 
 def test_a_variable_that_disturbs_the_overlap_stays_on_the_page(run, machine):

@@ -83,6 +83,23 @@ def test_the_result_counts_the_convolutions_that_stay_gemms(
     assert compute["gemm_reason"].endswith(reason) and f"{gemm} of 2 convolutions as GEMMs" in said
 
 
+@pytest.mark.parametrize(
+    ("keys", "launch", "has_failed"),
+    [
+        ({}, "graph", False),
+        ({"nvtx": "groups"}, "direct", False),
+        ({"PTX_TROUBLE": "uncapturable_cudnn@1"}, "direct", True),
+    ],
+)
+def test_the_result_says_how_the_convolutions_were_launched(
+    machine: Any, keys: dict[str, Any], launch: str, has_failed: bool
+) -> None:
+    said = " ".join(machine.run("-v", workloads=convnet(machine), compute=MIXED, ranks=[2], **keys).split())
+    compute = machine.result()["cases"][0]["compute"]
+    assert compute["convolution_launch"] == launch and machine.verified()
+    assert compute.get("capture_error", "").endswith("on rank 1") == ("their capture failed" in said) == has_failed
+
+
 @pytest.mark.parametrize("frozen", [False, True])
 def test_recorded_shapes_run_without_the_gradients_of_frozen_layers(machine: Any, frozen: bool) -> None:
     shapes = json.loads((Path(__file__).parents[2] / "golden/shapes/partly_frozen.json").read_text())

@@ -50,8 +50,13 @@ fake_cuda::Job timed_job(std::string_view name, const dim3& grid, const dim3& bl
   } else if (const auto wait = duration_of_wait(name, arguments)) {
     job.timed_work = [duration = *wait, counts = kernel_argument<OccupationCounts*>(arguments, 4),
                       since = kernel_argument<const Stamp*>(arguments, 6)](Stamp start) {
+      const Stamp end = (since != nullptr ? *since : start) + duration;
       ++counts->ended;
-      return (since != nullptr ? *since : start) + duration;
+      if (start > end) {
+        ++counts->overran;
+        counts->overrun_ns += static_cast<std::uint64_t>(start - end);
+      }
+      return end;
     };
   } else {
     // This is only a rough figure for the compressors, whose threads stride over large buckets.

@@ -110,7 +110,7 @@ class Machine {
     const std::string kind = trouble.substr(0, at);
     const std::set<std::string> of_other_mocks{
         "old_driver",      "lost_decodes", "lost_holds", "wrong_convolution", "refused_gpu",
-        "refused_strides", "hot_gpu",      "no_nvml",    "busy_gpu"};
+        "refused_strides", "hot_gpu",      "no_nvml",    "busy_gpu",          "uncapturable_cudnn"};
     if (of_other_mocks.contains(kind)) {
       fake_cuda::state().trouble = kind;
     } else if (kind == "compute_never_waits" || kind == "communication_never_waits") {

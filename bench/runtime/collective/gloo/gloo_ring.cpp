@@ -40,16 +40,12 @@ class MeshContext : public gloo::Context {
     setTimeout(timeout);
     device_ = std::move(device);
     transportContext_ = detail::make_tcp_context(device_, own_rank, ranks);
+    transportContext_->setTimeout(timeout);
   }
 
   /// The address that `peer` must connect to, as Gloo's bytes.
   std::vector<char> open_pair(int peer) {
-    // A pair waits five times the timeout that it was made with to connect. Transfers ask the
-    // context for theirs.
-    transportContext_->setTimeout(getTimeout() / 5 + std::chrono::milliseconds(1));
-    std::vector<char> address = transportContext_->createPair(peer)->address().bytes();
-    transportContext_->setTimeout(getTimeout());
-    return address;
+    return transportContext_->createPair(peer)->address().bytes();
   }
   void connect_pair(int peer, const std::vector<char>& address) {
     transportContext_->getPair(peer)->connect(address);

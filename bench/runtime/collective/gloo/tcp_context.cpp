@@ -49,6 +49,16 @@ class WaitingPair<void (tcp::Pair::*)(Events...)> final : public tcp::Pair {
   void handleEvents(Events... events) override {
     if (wait_until_unlocked(m_)) tcp::Pair::handleEvents(events...);
   }
+
+ private:
+  // Gloo's own wait lasts five timeouts. Its newer versions also give up after one elsewhere, so a
+  // pair cannot be made with a shorter timeout instead.
+  void waitUntilConnected(std::unique_lock<std::mutex>& lock, bool uses_timeout) override {
+    const auto has_ended = [this] { return ex_ != nullptr || state_ >= CONNECTED; };
+    if (uses_timeout && !cv_.wait_for(lock, timeout_, has_ended))
+      signalAndThrowException("Connect timeout " + peer_.str());
+    tcp::Pair::waitUntilConnected(lock, uses_timeout);
+  }
 };
 
 class WaitingContext final : public tcp::Context {

@@ -259,6 +259,9 @@ int run(const char* name, const Request& request, int algorithm, float alpha, fl
       request.workspace_bytes < needed_workspace(request))
     return kBadParameter;
   if (algorithm != kUsableAlgorithm) return CudnnApi::kNotSupported;
+  if (fake_cuda::state().trouble == "uncapturable_cudnn" &&
+      fake_cuda::reject_in_capture() != cudaSuccess)
+    return kExecutionFailed;
   record(request);
   const auto work = [request] {
     convolve(request);

@@ -249,6 +249,19 @@ TEST_F(Failure, WhoDoesNotComeToABarrierIsNamedAtTheTimeout) {
   EXPECT_THAT(verdicts_, SizeIs(3));
 }
 
+TEST_F(Failure, ARankThatMakesProgressMayTakeLongerThanTheTimeout) {
+  constexpr Stamp kTimeout = 2'000'000'000;
+  run_threads(2, [&](int rank) {
+    const auto control = connect(rank, 2, kTimeout);
+    for (const Stamp end = now() + 2 * kTimeout; rank == 1 && now() < end;) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(20));
+      control->note_progress();
+    }
+    control->barrier();
+  });
+  EXPECT_THAT(verdicts_, SizeIs(0));
+}
+
 TEST_F(Failure, ARankThatDiesBeforeAGatherIsNamedToAllOthers) {
   run_threads(3, [&](int rank) {
     if (rank == 2) return void(join_bare(2, 3));

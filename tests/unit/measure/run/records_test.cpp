@@ -178,6 +178,11 @@ TEST(Records, TheResultKeepsRank0sSpansAndTheTraceAllRanks) {
   EXPECT_EQ(set.records().traces(benchmark)[0].spans.size(), 2U);
 }
 
+TEST(Records, AStalledWriteSuspendsSavingForHalfAMinuteAtMost) {
+  EXPECT_EQ(pause_after_write(100'000'000, 20), 1'900'000'000);
+  EXPECT_EQ(pause_after_write(40'000'000'000, 20), 30'000'000'000);
+}
+
 TEST(Records, OneRankPredictsWithoutCommunication) {
   Workload workload;
   workload.forward_ns = 1e6;

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every run for GPUs that the manual shows ends with a trusted verdict, at its real size, on the contended clock."""
+
+import shutil
+
+import pytest
+from documented_runs import documented_runs, runs_on_gpus
+from hollow import OTHER_NCCL, clock_variables
+from needs import BUILD
+from processes import ROOT
+
+COMMANDS = list(filter(runs_on_gpus, documented_runs()))
+RANKINGS = ["papers_real --device cuda", "scaling --device cuda --cluster ethernet_10g"]
+# By command and number of GPUs: the exit code, and the reason that the program gives.
+EXCEPTIONS = {}
+
+
+def run_on(machine, gpus, model, command, status=0):
+    shutil.copy(ROOT / "configs/clusters/h100_measured.yaml", machine.directory / "lab.cluster.yaml")
+    variables = clock_variables(BUILD, machine.directory, gpus, model) | OTHER_NCCL
+    words = (BUILD / "bin/mergewise", "run", *command.split(), "--out", ".")
+    return " ".join(machine.call(*words, status=status, timeout=1500, **variables).split())
+
+
+def check_trusted(result):
+    assert result["complete"] and result["trust"]["level"] == "trusted", result["trust"]
+    assert result["verdict"]["headlines"]
+
+
+@pytest.mark.parametrize("command", RANKINGS)
+def test_the_rankings_show_a_difference_on_one_h200(version, machine, command):
+    assert command in COMMANDS
+    run_on(machine, 1, "h200", command)
+    result = machine.result()
+    check_trusted(result)
+    dense = [ranking for ranking in result["verdict"]["rankings"] if ranking["compressor"] == "none"]
+    changes = [row["change"] for ranking in dense for row in ranking["rows"] if row["change"]]
+    assert any(change["value"] < -0.05 and change["verdict"] == "faster" for change in changes)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("model", ["t4", "h200"])
+@pytest.mark.parametrize("gpus", [1, 2])
+@pytest.mark.parametrize("command", COMMANDS)
+def test_a_documented_run_ends_with_a_trusted_verdict(version, machine, command, gpus, model):
+    if (command, gpus) in EXCEPTIONS:
+        status, reason = EXCEPTIONS[command, gpus]
+        assert reason in run_on(machine, gpus, model, command, status)
+    else:
+        run_on(machine, gpus, model, command)
+        check_trusted(machine.result())
