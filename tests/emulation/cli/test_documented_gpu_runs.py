@@ -12,7 +12,13 @@ from processes import ROOT
 COMMANDS = list(filter(runs_on_gpus, documented_runs()))
 RANKINGS = ["papers_real --device cuda", "scaling --device cuda --cluster ethernet_10g"]
 # By command and number of GPUs: the exit code, and the reason that the program gives.
-EXCEPTIONS = {}
+NO_PEER = (0, "one rank sends nothing, so there is no verdict")
+EXCEPTIONS = {
+    ("ci --device cuda", 1): NO_PEER,
+    ("cluster", 1): NO_PEER,
+    ("suite --device cuda", 1): NO_PEER,
+    ("scaling --device cuda --link real", 1): (2, "one process has no network to measure"),
+}
 
 
 def run_on(machine, gpus, model, command, status=0):
@@ -45,7 +51,7 @@ def test_the_rankings_show_a_difference_on_one_h200(version, machine, command):
 def test_a_documented_run_ends_with_a_trusted_verdict(version, machine, command, gpus, model):
     if (command, gpus) in EXCEPTIONS:
         status, reason = EXCEPTIONS[command, gpus]
-        assert reason in run_on(machine, gpus, model, command, status)
+        assert reason in run_on(machine, gpus, model, command, status).lower()
     else:
         run_on(machine, gpus, model, command)
         check_trusted(machine.result())
