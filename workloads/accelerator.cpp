@@ -75,6 +75,7 @@ void read_achieved(const Node& node, Accelerator& accelerator) {
     }
     if (const auto bandwidth = entry->find("bandwidth")) {
       achieved.bandwidth = bandwidth->as_number(kMinFraction, 1);
+      achieved.is_of_32_bits = !accelerator.has_16_bits();
     }
     accelerator.achieved[kind] = achieved;
   }

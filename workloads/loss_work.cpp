@@ -19,15 +19,19 @@ std::optional<Layer> loss_layer(const Model& model) {
   return loss;
 }
 
-void add_loss_work(Workload& workload, const Model& model) {
-  const std::optional<Layer> loss = loss_layer(model);
-  if (!loss) return;
+LayerWork loss_work(const Model& model, const Layer& loss, std::int64_t batch) {
   Model only_loss;
   only_loss.name = model.name;
   only_loss.logits = model.logits;
-  only_loss.layers = {*loss};
+  only_loss.layers = {loss};
+  return layer_work(only_loss, batch).front();
+}
+
+void add_loss_work(Workload& workload, const Model& model) {
+  const std::optional<Layer> loss = loss_layer(model);
+  if (!loss) return;
   const std::size_t index = workload.layers.size();
-  workload.layers.push_back(layer_work(only_loss, workload.batch).front());
+  workload.layers.push_back(loss_work(model, *loss, workload.batch));
   std::vector<std::size_t>& first = workload.backward_layers.front();
   if (!std::ranges::contains(first, index)) first.insert(first.begin(), index);
 }

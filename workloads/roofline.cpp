@@ -2,6 +2,8 @@
 // Applies the roofline model, with the rates that each kind of layer achieves.
 #include "workloads/roofline.hpp"
 
+#include "workloads/loss_work.hpp"
+
 #include <algorithm>
 #include <string>
 
@@ -47,31 +49,53 @@ Nanoseconds pass_time(double flops, Bytes bytes, Bytes added, const AchievedFrac
   return accelerator.layer_overhead_ns + 1e9 * std::max(arithmetic, memory);
 }
 
+// In 32 bits, an accelerator's fractions are fitted to runs that include the eager traffic. One
+// that 16 bits take over from there must not meet that traffic again.
+PassTraffic added_traffic(const LayerWork& work, const AchievedFractions& achieved,
+                          const Accelerator& accelerator) {
+  if (!accelerator.has_16_bits()) return {};
+  if (!achieved.is_of_32_bits) return work.added_in_16_bits;
+  const auto beyond = [](Bytes in_16, Bytes in_32) {
+    return std::max<Bytes>(in_16 - in_32 / 2, 0);
+  };
+  return {.forward = beyond(work.added_in_16_bits.forward, work.added_in_32_bits.forward),
+          .backward = beyond(work.added_in_16_bits.backward, work.added_in_32_bits.backward)};
+}
+
+void append_times(const Model& model, const Layer& layer, const LayerWork& work,
+                  const Accelerator& accelerator, LayerTimes& times) {
+  AchievedFractions achieved = achieved_by(model, layer, accelerator);
+  const PassTraffic added = added_traffic(work, achieved, accelerator);
+  if (!accelerator.has_16_bits()) achieved.bandwidth /= static_cast<double>(layer.eager_kernels);
+  times.forward.push_back(
+      pass_time(work.forward_flops(), work.forward_bytes, added.forward, achieved, accelerator));
+  times.backward.push_back(layer.has_backward()
+                               ? pass_time(work.backward_flops(), work.backward_bytes,
+                                           added.backward, achieved, accelerator)
+                               : 0);
+}
+
 }  // namespace
 
-LayerTimes roofline(const Model& model, const std::vector<LayerWork>& works,
+LayerTimes roofline(const Model& model, std::int64_t batch, const std::vector<LayerWork>& works,
                     const Accelerator& accelerator) {
   LayerTimes times;
-  for (std::size_t index = 0; index < works.size(); ++index) {
-    const LayerWork& work = works[index];
-    AchievedFractions achieved = achieved_by(model, model.layers[index], accelerator);
-    // In 32 bits, an accelerator's fractions are fitted to runs that include this traffic.
-    const PassTraffic added = accelerator.has_16_bits() ? work.added_in_16_bits : PassTraffic{};
-    if (!accelerator.has_16_bits())
-      achieved.bandwidth /= static_cast<double>(model.layers[index].eager_kernels);
-    times.forward.push_back(
-        pass_time(work.forward_flops(), work.forward_bytes, added.forward, achieved, accelerator));
-    times.backward.push_back(model.layers[index].has_backward()
-                                 ? pass_time(work.backward_flops(), work.backward_bytes,
-                                             added.backward, achieved, accelerator)
-                                 : 0);
+  for (std::size_t index = 0; index < works.size(); ++index)
+    append_times(model, model.layers[index], works[index], accelerator, times);
+  // Like the eager traffic, the loss is a part of the fractions in 32 bits.
+  if (const auto loss = loss_layer(model); loss && accelerator.has_16_bits()) {
+    LayerTimes own;
+    append_times(model, *loss, loss_work(model, *loss, batch), accelerator, own);
+    times.forward.back() += own.forward.front();
+    times.backward.back() += own.backward.front();
   }
   return times;
 }
 
 Nanoseconds compute_time(const PublishedThroughput& published, const Model& model,
                          const Accelerator& accelerator) {
-  const LayerTimes times = roofline(model, layer_work(model, published.batch), accelerator);
+  const LayerTimes times =
+      roofline(model, published.batch, layer_work(model, published.batch), accelerator);
   Nanoseconds sum = 0;
   for (std::size_t layer = 0; layer < model.layers.size(); ++layer) {
     if (published.without.empty() || !model.layers[layer].name.starts_with(published.without)) {

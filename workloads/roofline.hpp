@@ -20,8 +20,10 @@ struct LayerTimes {
   std::vector<Nanoseconds> forward;
   std::vector<Nanoseconds> backward;
 };
-/// `works` are the model's layers for that batch.
-[[nodiscard]] LayerTimes roofline(const Model& model, const std::vector<LayerWork>& works,
+/// `works` are the model's layers for that batch. In 16 bits, the last one's times include the
+/// loss.
+[[nodiscard]] LayerTimes roofline(const Model& model, std::int64_t batch,
+                                  const std::vector<LayerWork>& works,
                                   const Accelerator& accelerator);
 
 /// Returns the unscaled forward plus backward time of a published training run of `model`, with

@@ -178,7 +178,7 @@ Workload make_workload(const Model& model, std::int64_t batch, const Accelerator
       accelerator.arithmetic == "tf32" ? DType::kFloat32 : grad_dtypes().at(accelerator.arithmetic);
   workload.layers = layer_work(model, batch);
   workload.backward_layers = assign_backward_layers(model);
-  const LayerTimes times = roofline(model, workload.layers, accelerator);
+  const LayerTimes times = roofline(model, batch, workload.layers, accelerator);
   const Scale scale = scale_of(model, batch, accelerator);
   workload.times = TimesKind::kModeled;
   workload.times_from =

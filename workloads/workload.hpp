@@ -39,6 +39,8 @@ struct PublishedThroughput {
 struct AchievedFractions {
   double flops = 1;
   double bandwidth = 1;
+  /// `bandwidth` was stated for 32 bits, where it includes the eager traffic of that arithmetic.
+  bool is_of_32_bits = false;
 };
 /// Returns the keys of Accelerator::achieved, which are the names of the layer kinds and
 /// "conv_square". That one means 3x3 and 5x5 convolutions with stride 1, and "conv" means the

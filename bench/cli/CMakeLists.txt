@@ -19,6 +19,7 @@ mergewise_library(cli
     import_command.cpp
     run/launches.cpp
     run/older_launches.cpp
+    run/predicted_run.cpp
     options/link_option.cpp
     list_command.cpp
     plan/measured_case.cpp

@@ -4,12 +4,16 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/compressor_option.hpp"
 #include "bench/cli/options/config_with_flags.hpp"
+#include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/job_options.hpp"
+#include "bench/cli/options/link_option.hpp"
 #include "bench/cli/options/model_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/cli/options/report_option.hpp"
 #include "bench/cli/options/strategy_command_option.hpp"
 #include "bench/cli/options/strategy_flags.hpp"
+#include "bench/cli/run/predicted_run.hpp"
+#include "bench/core/terminal.hpp"
 #include "bench/diagnose/case_diagnosis.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/loaders/unit_notes.hpp"
@@ -35,19 +39,9 @@
 namespace mergewise {
 namespace {
 
-struct SimulateArguments {
-  std::string config;
+// The flags that `run` declares in the same way are parsed into its arguments.
+struct SimulateArguments : RunArguments {
   JobFlags flags;
-  std::vector<std::string> compressors;
-  std::vector<std::string> caps;
-  std::vector<double> ratios;
-  std::string out;
-  std::string baseline;
-  std::string format = "table";
-  std::optional<Framework> framework;
-  StrategyCommandOptions own;
-  bool report = true;
-  bool all = false;
 };
 
 // The user's own setting of DDP stays the first one, and takes the place of the default.
@@ -83,6 +77,11 @@ void note_unstated_rule(const SimulateArguments& arguments, const SimulateConfig
 
 SimulateConfig chosen_config(const SimulateArguments& arguments,
                              std::vector<StrategyCommand>& commands) {
+  if (has_flags_of_run_only(arguments)) {
+    throw InputError(
+        "--link, --device and --host describe the run of a config, and no training: leave them "
+        "out, or give a run's config without flags such as --nodes");
+  }
   JobFlags flags = arguments.flags;
   const StrategySelection selection{flags.strategies, flags.options, arguments.caps,
                                     arguments.own.parsed()};
@@ -103,7 +102,7 @@ SimulateConfig chosen_config(const SimulateArguments& arguments,
 // so does a table of strategies by models.
 bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& config,
                    const Result& result) {
-  if (arguments.all) return true;
+  if (arguments.verbose) return true;
   if (config.ranks_clusters || has_step_matrix(result.cases, result.verdict) ||
       has_scaling_tables(result.cases, result.verdict))
     return false;
@@ -112,15 +111,22 @@ bool prints_tables(const SimulateArguments& arguments, const SimulateConfig& con
          !arguments.caps.empty() || varies_strategies(config.strategies);
 }
 
-ExitCode run_simulation(const SimulateArguments& arguments) {
+SimulatedJobs chosen_jobs(const SimulateArguments& arguments) {
+  if (!arguments.config.empty()) note_split_numbers(arguments.flags);
+  if (auto of_run = predicted_run(arguments, arguments.flags)) return std::move(*of_run);
   std::vector<StrategyCommand> commands = arguments.own.parsed();
   SimulateConfig config = chosen_config(arguments, commands);
-  check_case_count(config);
   print_notes(notes_on_options(arguments.flags.options));
   if (!arguments.compressors.empty()) {
     config.compressors = parse_compressors(arguments.compressors, config.compressors);
     config.own_compressors = false;
   }
+  return {.config = std::move(config), .commands = std::move(commands)};
+}
+
+ExitCode run_simulation(const SimulateArguments& arguments) {
+  auto [config, commands, introduction] = chosen_jobs(arguments);
+  check_case_count(config);
   for (const std::string& id : config.accelerators) print_notes(accelerator_notes(id));
   Simulation simulation = load_simulation(config, arguments.framework);
   simulation.commands = std::move(commands);
@@ -153,6 +159,7 @@ ExitCode run_simulation(const SimulateArguments& arguments) {
       paths.long_form = report_argument(directory.file("result"));
       paths.files += "Result: " + directory.file("result").string() + " (simulated)\n";
     }
+    if (!introduction.empty()) fmt::print("{}", fit_to_terminal(introduction + "\n\n"));
     fmt::print("{}", simulation_text(result, prints_tables(arguments, config, result), paths));
   }
   if (!failure.empty()) throw BackendError(failure);
@@ -191,7 +198,7 @@ void add_simulate_command(CLI::App& app, Action& action) {
                         "Compressors to use, with any options that the config gives them, and to "
                         "limit the advice to (a "
                         "list, or repeated)");
-  command->add_flag("-v,--verbose,--all", arguments->all,
+  command->add_flag("-v,--verbose,--all", arguments->verbose,
                     "Print the advice and every job's table of strategies");
   add_bucket_caps_option(*command, arguments->caps,
                          "Predict DDP with each of these caps in MiB, as in 1,5,25, and with your "
@@ -203,9 +210,16 @@ void add_simulate_command(CLI::App& app, Action& action) {
   add_report_option(*command, arguments->report);
   add_case_format_option(*command, arguments->format);
   add_job_options(*command, arguments->flags);
+  {
+    const OptionTopic topic(*command, "The run of CONFIG");
+    add_link_option(*command, arguments->link, "");
+    add_device_option(*command, arguments->device, "Device of that run, instead of the config's");
+    add_host_option(*command, arguments->model.host);
+  }
   command->footer(
-      "Beside CONFIG, the flags for the hardware rank its strategies on that cluster.\nThe other "
-      "flags select from it, or override single values.\n--model, --batch, --cluster, --ranks, "
+      "Beside a run's CONFIG, the flags of `run` predict that run. Flags that it lacks,\nsuch as "
+      "--nodes, rank the config's strategies for a training on that hardware.\n--model, --batch, "
+      "--cluster, --ranks, "
       "--nodes, --network-gbps "
       "and\n--network-latency-us take lists.\n"
       "Unless you give --grad-dtype, deepspeed alone reduces in the type of\n--arithmetic. Beside "

@@ -79,7 +79,7 @@ bool serves(ConfigReader reader, const Node& root) {
   if (!keys_only_for(reader, root).empty()) return true;
   if (keys_only_for(other_than(reader), root).empty()) return true;
   return reader == ConfigReader::kRun ? has_few_ranks(root)
-                                      : has_only_profiles(root) || simulates_link(root);
+                                      : has_only_profiles(root) || root.find("link");
 }
 
 }  // namespace
@@ -111,17 +111,15 @@ std::vector<std::string> ignored_key_notes(ConfigReader reader, const Node& root
                                            const std::vector<std::string>& also_read) {
   Keys ignored = keys_only_for(other_than(reader), root);
   for (const std::string& key : also_read) std::erase(ignored, key);
-  if (reader == ConfigReader::kSimulate && simulates_link(root))
-    std::erase_if(ignored,
-                  [](const std::string& key) { return key == "link" || key == "compute"; });
   if (ignored.empty()) return {};
   return {fmt::format("ignoring the keys that only `mergewise {}` reads: {}",
                       command_of(other_than(reader)), join(ignored))};
 }
 
-bool simulates_link(const Node& root) {
-  return root.find("link") && !root.find("clusters") && !root.find("hardware") &&
-         !has_only_profiles(root);
+bool is_config_of_run(const Node& root) {
+  Keys of_run = keys_only_for(ConfigReader::kRun, root);
+  std::erase(of_run, "strategies_by_compressor");  // A ranking has it too.
+  return !of_run.empty() && !root.find("clusters") && !root.find("hardware");
 }
 
 const std::vector<std::string>& keys_inside(const std::string& map) {

@@ -27,9 +27,9 @@ void check_config_keys(ConfigReader reader, const Node& root);
 [[nodiscard]] std::vector<std::string> ignored_key_notes(
     ConfigReader reader, const Node& root, const std::vector<std::string>& also_read = {});
 
-/// Returns whether `simulate` takes its costs from the config's emulated `link`. It does if there
-/// is no cluster, and some workload is no profile.
-[[nodiscard]] bool simulates_link(const Node& root);
+/// Returns whether the config has keys that only a run has, and no clusters of its own. `simulate`
+/// then predicts that run.
+[[nodiscard]] bool is_config_of_run(const Node& root);
 
 /// Returns the valid keys of a run config's map `compute`, `link`, `nccl` or `iterations`.
 [[nodiscard]] const std::vector<std::string>& keys_inside(const std::string& map);

@@ -50,9 +50,8 @@ bool is_moved_to_gpus(const RunRequest& request, const MachineFacts& machine, Co
 std::vector<int> real_ranks(const RunRequest& request, const MachineFacts& machine, bool is_moved,
                             ConfigNotes& notes) {
   if (!request.flags.swept_ranks.empty()) return request.flags.swept_ranks;
-  const bool is_for_one_gpu = runs_on_gpus(request) && request.ranks_of_one_gpu > 0;
   const RankChoice asked =
-      request.ranks.value_or(is_for_one_gpu ? RankChoice{.numbers = {1}} : RankChoice{});
+      request.ranks.value_or(is_for_one_gpu(request) ? RankChoice{.numbers = {1}} : RankChoice{});
   if (asked.numbers.size() <= 1) {
     const bool takes_all = asked.is_all() || is_moved || request.flags.ranks;
     return takes_all ? std::vector{all_ranks(request, machine, notes)} : asked.numbers;
@@ -82,9 +81,8 @@ void choose_standing_ranks(const RunRequest& request, const MachineFacts& machin
         "or measure the real network with --link real",
         request.source.string()));
   }
-  const bool is_for_one_gpu = request.ranks_of_one_gpu > 0 && request.ranks &&
-                              !request.ranks->is_all() && !request.flags.device;
-  const bool takes_gpus = runs_on_gpus(request) && !is_for_one_gpu && !machine.launched_ranks;
+  const bool takes_gpus =
+      runs_on_gpus(request) && !is_for_one_gpu(request) && !machine.launched_ranks;
   config.processes = takes_gpus ? gpus_of(machine, "", notes) : machine.launched_ranks.value_or(1);
   config.ranks = asked_ranks(request);
   const int of_one = std::max(request.ranks_of_one_gpu, kDefaultRanks);
@@ -217,7 +215,7 @@ RunConfig::Compute compute_for(const RunRequest& request, const MachineFacts& ma
           .precision = precision_for(request, machine, ranks),
           .priority = asked.priority.value_or(usual),
           .convolutions = asked.convolutions,
-          .simulated_compressors = asked.simulated_compressors,
+          .simulated_compressors = asked.simulated_compressors.value_or(false),
           .compressor_costs = asked.compressor_costs,
           .host = host_for(request),
           .pace = asked.pace};
@@ -278,6 +276,11 @@ DeviceKind device_of(const RunRequest& request) {
   return request.flags.device.value_or(request.device.value_or(DeviceKind::kCpu));
 }
 
+bool is_for_one_gpu(const RunRequest& request) {
+  const bool asks_for_all = request.flags.device || (request.ranks && request.ranks->is_all());
+  return runs_on_gpus(request) && request.ranks_of_one_gpu > 0 && !asks_for_all;
+}
+
 const ComputeRequest& requested_compute(const RunRequest& request) {
   if (!runs_on_gpus(request) || !request.compute_on_gpus || lacks_shapes_for_gpus(request))
     return request.compute;
@@ -288,7 +291,7 @@ ComputeMode compute_mode_of(const RunRequest& request) {
   const ComputeRequest& asked = requested_compute(request);
   if (asked.mode) return *asked.mode;
   const auto has_arithmetic = [](const WorkloadConfig& job) { return !job.arithmetic.empty(); };
-  const bool asks_for_modeled_times = asked.accelerator || asked.simulated_compressors ||
+  const bool asks_for_modeled_times = asked.accelerator || asked.simulated_compressors == true ||
                                       std::ranges::any_of(request.workloads, has_arithmetic);
   if (asks_for_modeled_times || !request.has_layer_shapes) return ComputeMode::kTimed;
   return runs_on_gpus(request) ? ComputeMode::kGemm : request.mode_on_cpus;

@@ -53,6 +53,9 @@ struct ResolvedConfig {
 [[nodiscard]] ComputeMode compute_mode_of(const RunRequest& request);
 [[nodiscard]] std::string accelerator_of(const RunRequest& request);
 
+/// Returns whether a single GPU stands for the ranks of `link.ranks`, however many GPUs there are.
+[[nodiscard]] bool is_for_one_gpu(const RunRequest& request);
+
 /// Returns the request's `compute_on_gpus` if that applies, and else its `compute`.
 [[nodiscard]] const ComputeRequest& requested_compute(const RunRequest& request);
 

@@ -240,12 +240,12 @@ ComputeRequest detail::read_compute(const Node& node, const std::filesystem::pat
   if (auto compressors = node.find("compressors")) {
     compute.simulated_compressors =
         one_of(*compressors, "way to run compressors", {"real", "simulated"}) == "simulated";
-    if (compute.simulated_compressors && compute.mode == ComputeMode::kGemm)
+    if (*compute.simulated_compressors && compute.mode == ComputeMode::kGemm)
       compressors->fail(
           "simulated compressors need simulated layers: set `mode: timed`, or leave this key out");
   }
   if (auto costs = node.find("compressor_costs")) {
-    if (!compute.simulated_compressors)
+    if (compute.simulated_compressors != true)
       costs->fail("only simulated compressors take costs: add `compressors: simulated`");
     if (vocabulary.compressor_costs) compute.compressor_costs = vocabulary.compressor_costs(*costs);
   }

@@ -19,7 +19,7 @@ struct ComputeRequest {
   std::optional<Precision> precision{};
   std::optional<StreamPriority> priority{};
   ConvolutionMode convolutions = ConvolutionMode::kCudnn;
-  bool simulated_compressors = false;
+  std::optional<bool> simulated_compressors{};
   std::string compressor_costs{};
   std::optional<HostMode> host{};
   HostPace pace{};

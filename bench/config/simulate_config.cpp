@@ -73,6 +73,13 @@ MeasuredSteps read_measured_steps(const Node& node) {
   });
 }
 
+void reject_keys_of_clusters(const Node& root) {
+  for (const std::string_view key : {"simulated_ranks", "bandwidths_gbps", "measured"}) {
+    if (const auto node = root.find(key))
+      node->fail(fmt::format("`{}` goes with `clusters`, which is missing here", key));
+  }
+}
+
 void read_clusters_and_ranks(const Node& root, const std::filesystem::path& directory,
                              const ConfigVocabulary& vocabulary, SimulateConfig& config) {
   if (const auto node = root.find("clusters")) {
@@ -93,14 +100,10 @@ void read_clusters_and_ranks(const Node& root, const std::filesystem::path& dire
     }
     return;
   }
-  const bool also_runs = !keys_only_for(ConfigReader::kRun, root).empty();
-  for (const std::string_view key : {"ranks", "simulated_ranks", "bandwidths_gbps", "measured"}) {
-    if (also_runs && key == "ranks") continue;
-    if (const auto node = root.find(key)) {
-      node->fail(fmt::format("`{}` goes with `clusters`, which is missing here", key));
-    }
-  }
-  if (config.predicts_replay()) return;
+  if (const auto ranks = root.find("ranks");
+      ranks && keys_only_for(ConfigReader::kRun, root).empty())
+    ranks->fail("`ranks` goes with `clusters`, which is missing here");
+  reject_keys_of_clusters(root);
   const Node workloads = root.at("workloads");
   for (std::size_t i = 0; i < config.workloads.size(); ++i) {
     if (!config.workloads[i].profile.empty()) continue;
@@ -126,34 +129,41 @@ void read_costs(const Node& root, const ConfigVocabulary& vocabulary, SimulateCo
   config.update = root.find("update");
 }
 
-// Returns what a run of the config would measure where its link applies. Real layers are predicted
-// with a GPU's times, so their run is the one on GPUs.
+// Real layers are predicted with a GPU's times, so their run is the one on GPUs. A link that only
+// stands in for a missing network applies, since no other is known.
 RunConfig predicted_run(RunRequest request) {
-  const bool is_for_one_gpu = request.ranks_of_one_gpu > 0;
-  if (is_for_one_gpu || compute_mode_of(request) == ComputeMode::kGemm) {
+  const bool has_real_layers = compute_mode_of(request) == ComputeMode::kGemm;
+  if (has_real_layers && request.flags.device == DeviceKind::kCpu) {
+    throw InputError(
+        "--device cpu: real layers can be predicted only for a GPU, so leave out that flag");
+  }
+  if (request.link && request.link->scope != LinkScope::kEverywhere) {
+    request.link->scope = LinkScope::kEverywhere;
+    if (request.flags.device) request.device = std::exchange(request.flags.device, std::nullopt);
+    request.collective.reset();
+  }
+  if (has_real_layers) {
     request.device = DeviceKind::kCuda;
     request.collective.reset();
   }
-  if (is_for_one_gpu) request.ranks = RankChoice{.numbers = {1}};
-  if (is_for_one_gpu && request.flags.ranks > 1)
-    request.ranks_of_one_gpu = *std::exchange(request.flags.ranks, {});
   if (!request.flags.swept_ranks.empty()) request.ranks_of_one_gpu = 0;
-  if (request.link) request.link->scope = LinkScope::kEverywhere;
   request.nccl_sweep.clear();
   return resolve_config(request, {}).config;
 }
 
-// The simulation's own keys for the GPU and the compressors' costs come first.
-void use_replay(const RunConfig& run, const Node& root, SimulateConfig& config) {
-  config.replay = run;
-  config.ranks = run.ranks;
-  use_batches_of(run.device, config.workloads);
-  if (config.accelerator_names.empty())
-    config.accelerator_names = config.accelerators = {run.compute.accelerator};
-  const bool has_own_for_gpus = is_gpu(run.device) && root.find("compute_on_gpus");
-  const auto compute = root.find(has_own_for_gpus ? "compute_on_gpus" : "compute");
-  if (compute && !config.compressor_costs)
-    config.compressor_costs = compute->find("compressor_costs");
+// Reads the keys that a run lacks, but not those of the hardware. The workloads must be set.
+void read_own_keys(const Node& root, const ConfigVocabulary& vocabulary, SimulateConfig& config) {
+  config.root = root;
+  read_accelerators(root, std::filesystem::absolute(config.source).parent_path(), vocabulary,
+                    config);
+  read_costs(root, vocabulary, config);
+  if (const auto node = root.find("memory")) config.memory = read_memory_config(*node);
+  if (const auto node = root.find("checkpointing")) config.checkpointing = node->as_bool();
+  if (const auto node = root.find("parallelism")) {
+    config.names_parallelism = true;
+    if (one_of(*node, "parallelism", {"ddp", "fsdp"}) == "fsdp")
+      config.parallelism = DataParallelism::kFsdp;
+  }
 }
 
 // Reads all keys but those of the hardware.
@@ -162,28 +172,19 @@ SimulateConfig read_jobs(const Node& root, const std::filesystem::path& source,
   const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
   SimulateConfig config;
   config.source = source;
-  config.root = root;
   config.name = detail::read_name(root.at("name"));
   config.workloads = detail::read_workloads(root.at("workloads"), directory, vocabulary);
   config.strategies = detail::read_strategies(root.at("strategies"), directory, vocabulary);
   if (const auto node = root.find("compressors")) {
     config.compressors = detail::read_compressors(*node, vocabulary);
   }
-  read_accelerators(root, directory, vocabulary, config);
-  read_costs(root, vocabulary, config);
+  read_own_keys(root, vocabulary, config);
   config.ratio_rule = detail::read_ratio_rule(root);
   if (const auto node = root.find("grad_dtype")) {
     config.grad_dtype = one_of(*node, "grad_dtype", {"fp32", "fp16", "bf16"});
   }
   if (const auto node = root.find("accumulation")) {
     config.accumulation = detail::small_integer(*node, 1, kMaxAccumulation);
-  }
-  if (const auto node = root.find("memory")) config.memory = read_memory_config(*node);
-  if (const auto node = root.find("checkpointing")) config.checkpointing = node->as_bool();
-  if (const auto node = root.find("parallelism")) {
-    config.names_parallelism = true;
-    if (one_of(*node, "parallelism", {"ddp", "fsdp"}) == "fsdp")
-      config.parallelism = DataParallelism::kFsdp;
   }
   return config;
 }
@@ -237,20 +238,48 @@ SimulateConfig load_simulate_config(const std::filesystem::path& file,
   return simulate_config_from(parse_file(file, kConfigLimits), file, vocabulary);
 }
 
+SimulateConfig simulation_of_run(const RunRequest& request, const Node& root,
+                                 const ConfigVocabulary& vocabulary) {
+  reject_keys_of_clusters(root);
+  const RunConfig run = predicted_run(request);
+  const auto is_profile = [](const WorkloadConfig& job) { return !job.profile.empty(); };
+  if (!run.holds_collectives() && !std::ranges::all_of(run.workloads, is_profile)) {
+    throw UnknownNetworkError(fmt::format(
+        "{}: this run measures its real network, which no simulation knows: name one with --link "
+        "A_US,GBPS or --cluster, or predict a training with --gpu and --nodes",
+        run.source.string()));
+  }
+  SimulateConfig config;
+  config.source = run.source;
+  config.name = run.name;
+  config.workloads = run.workloads;
+  use_batches_of(run.device, config.workloads);
+  config.strategies = run.strategies;
+  config.strategies_by_compressor = run.strategies_by_compressor;
+  config.compressors = run.compressors;
+  config.ranks = run.ranks;
+  config.ratio_rule = run.ratio_rule;
+  // Unless these are named, each workload keeps its own.
+  if (request.grad_dtype) config.grad_dtype = name_of(*request.grad_dtype);
+  if (run.accumulation > 1 || root.find("accumulation")) config.accumulation = run.accumulation;
+  // The simulation's own keys for the GPU and the compressors' costs come first.
+  read_own_keys(root, vocabulary, config);
+  if (config.accelerator_names.empty())
+    config.accelerator_names = config.accelerators = {run.compute.accelerator};
+  if (const std::string& costs = run.compute.compressor_costs;
+      !costs.empty() && !config.compressor_costs)
+    config.compressor_costs = parse_text(costs, "compressor_costs", kConfigLimits);
+  config.replay = run;
+  return config;
+}
+
 SimulateConfig simulate_config_from(const Node& root, const std::filesystem::path& source,
-                                    const ConfigVocabulary& vocabulary,
-                                    const std::function<void(RunRequest&)>& use_flags) {
+                                    const ConfigVocabulary& vocabulary) {
   check_config_keys(ConfigReader::kSimulate, root);
+  if (is_config_of_run(root))
+    return simulation_of_run(run_request_from(root, source, vocabulary), root, vocabulary);
   const std::filesystem::path directory = std::filesystem::absolute(source).parent_path();
   SimulateConfig config = read_jobs(root, source, vocabulary);
-  if (simulates_link(root)) {
-    RunRequest request = run_settings_from(root, source, vocabulary);
-    request.workloads = config.workloads;
-    request.has_layer_shapes = std::ranges::all_of(
-        config.workloads, [](const WorkloadConfig& job) { return job.profile.empty(); });
-    if (use_flags) use_flags(request);
-    use_replay(predicted_run(std::move(request)), root, config);
-  }
   use_batches_of(DeviceKind::kCuda, config.workloads);
   read_clusters_and_ranks(root, directory, vocabulary, config);
   return detail::with_location(root.at("workloads"), "", [&] {
@@ -293,8 +322,9 @@ nlohmann::json to_json(const SimulateConfig& config) {
   }
   if (!config.clusters.empty()) object["clusters"] = config.clusters;
   if (const auto& run = config.replay) {
-    object["link"] =
-        run->link ? detail::link_json(*run->link) : detail::link_json(run->networks.value());
+    object["device"] = name_of(run->device);
+    if (run->link) object["link"] = detail::link_json(*run->link);
+    if (run->networks) object["link"] = detail::link_json(*run->networks);
     if (run->compute.mode == ComputeMode::kGemm) object["compute"] = to_json(*run).at("compute");
   }
   if (!config.uses_own_costs() || config.predicts_replay()) object["ranks"] = config.ranks;

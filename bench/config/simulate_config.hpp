@@ -6,11 +6,11 @@
 #include "bench/config/memory_config.hpp"
 #include "bench/config/node.hpp"
 #include "bench/config/run_request.hpp"
+#include "bench/core/error.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
 #include <filesystem>
-#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -108,7 +108,7 @@ struct SimulateConfig {
   /// have defaults in place of the other flags.
   std::optional<std::set<JobInput>> flags{};
   RatioRule ratio_rule{};
-  /// What a run would measure, if this is its config with a `link` and without clusters. The
+  /// What a run would measure, if this is its config, and that has no clusters. The
   /// simulation then predicts that replay. The workloads and strategies above replace its own.
   std::optional<RunConfig> replay{};
   /// By a compressor's id, the strategies that it has instead of `strategies`. It is empty until
@@ -144,10 +144,22 @@ void check_case_count(const SimulateConfig& config);
 [[nodiscard]] SimulateConfig load_simulate_config(const std::filesystem::path& file,
                                                   const ConfigVocabulary& vocabulary);
 /// Like load_simulate_config(), for a parsed file. Relative paths start at the directory of
-/// `source`. If the file is a run's config, `use_flags` may change its request.
-[[nodiscard]] SimulateConfig simulate_config_from(
-    const Node& root, const std::filesystem::path& source, const ConfigVocabulary& vocabulary,
-    const std::function<void(RunRequest&)>& use_flags = {});
+/// `source`.
+[[nodiscard]] SimulateConfig simulate_config_from(const Node& root,
+                                                  const std::filesystem::path& source,
+                                                  const ConfigVocabulary& vocabulary);
+
+/// A run accepts the job, but measures a real network for which no profile has costs.
+class UnknownNetworkError : public InputError {
+ public:
+  using InputError::InputError;
+};
+
+/// Returns the simulation that predicts the run of this request. Of its file `root`, only the keys
+/// that a run ignores are read. Throws InputError if a run would refuse the request, and
+/// UnknownNetworkError.
+[[nodiscard]] SimulateConfig simulation_of_run(const RunRequest& request, const Node& root,
+                                               const ConfigVocabulary& vocabulary);
 
 /// Reads a config of either command, for hardware that the caller adds. It leaves out the file's
 /// link, clusters, ranks and measured times, and slows no link. A run's GPU stays the default.

@@ -27,7 +27,7 @@ std::vector<ShippedConfig> shipped_configs() {
     const bool runs = !keys_only_for(ConfigReader::kRun, root).empty();
     const char* simulated = runs ? "run, simulate" : "simulate";
     const auto description = root.find("description");
-    configs.push_back({id, root.find("clusters") || simulates_link(root) ? simulated : "run",
+    configs.push_back({id, root.find("clusters") || root.find("link") ? simulated : "run",
                        description ? description->as_string() : "", place(id) != kMain.end()});
   }
   return configs;

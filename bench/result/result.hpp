@@ -27,7 +27,7 @@ inline constexpr const char* kResultSchema = "mergewise/result/1";
 
 /// Counts the releases that changed what a run plans or executes for the same config. Comparisons
 /// need it to tell such a change from a regression.
-inline constexpr int kResultMethod = 16;
+inline constexpr int kResultMethod = 17;
 
 /// The measurements and fits behind one cost model of a profile.
 struct Calibration {

@@ -73,7 +73,7 @@ std::vector<OptionSpec> fsdp_options() {
       {.name = kUnitBytes,
        .kind = OptionKind::kInteger,
        .summary = "a unit joins neighbouring layers up to this many bytes; blocks: a unit for each "
-                  "block; tuned: the size with the best prediction",
+                  "block; tuned: the fewest units within 1 % of the best prediction",
        .default_value = std::string("blocks"),
        .minimum = 1,
        .choices = {"blocks", kTuned}},
@@ -195,7 +195,10 @@ std::string Fsdp::do_replay_obstacle(const Options& given, const TimeModel* mode
 }
 
 MergePlan Fsdp::do_plan(const Task& task) const {
-  MergePlan plan = plan_with_size(task.model, task.options, kUnitBytes, plan_of_options, nullptr);
+  // Real FSDP2 pays for each unit on the host, which the prediction lacks.
+  constexpr double kTie = 0.01;
+  MergePlan plan =
+      plan_with_size(task.model, task.options, kUnitBytes, plan_of_options, nullptr, kTie);
   if (task.decisions != nullptr)
     explain_units(plan.ends(), task.options.is_word(kUnitBytes, "blocks") ? "block" : "unit",
                   *task.decisions);

@@ -5,6 +5,8 @@
 #include "bench/strategies/size_rule.hpp"
 
 #include <algorithm>
+#include <limits>
+#include <ranges>
 #include <variant>
 
 namespace mergewise {
@@ -20,6 +22,12 @@ Nanoseconds queueing_margin(const TimeModel& model, const MergePlan& plan) {
   };
   const auto count = std::ranges::count_if(plan.groups, is_issued_with_a_layer);
   return model.bucket_queueing() * static_cast<double>(count);
+}
+
+SizeRange largest_in_tie(const std::vector<SizeRange>& fastest_first, double tie) {
+  const Nanoseconds limit = fastest_first.front().iteration_ns * (1 + tie);
+  const auto ties = [&](const SizeRange& sizes) { return sizes.iteration_ns <= limit; };
+  return std::ranges::max(fastest_first | std::views::take_while(ties), {}, &SizeRange::size);
 }
 
 }  // namespace
@@ -40,14 +48,15 @@ std::vector<SizeRange> fastest_sizes(const TimeModel& model, const SizedPlanner&
 }
 
 std::int64_t best_round_size(const TimeModel& model, Options complete, const char* name,
-                             SizedRule rule) {
+                             SizedRule rule, double tie) {
   const auto planner = [&](std::int64_t size) {
     complete.set(name, size);
     return rule(model, complete, nullptr);
   };
+  constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
   constexpr std::size_t kMaxTensorsForAllSizes = 2000;
   const double step = model.tensor_count() > kMaxTensorsForAllSizes ? 1.01 : 1;
-  const SizeRange best = fastest_sizes(model, planner, 1, step, 1).front();
+  const SizeRange best = largest_in_tie(fastest_sizes(model, planner, 1, step, kAll), tie);
   const std::int64_t high = best.next_size ? *best.next_size - 1 : 2 * best.size;
   std::int64_t unit = 1;
   while (unit <= high / 10 && padded_to(best.size, 10 * unit) <= high) unit *= 10;
@@ -55,10 +64,10 @@ std::int64_t best_round_size(const TimeModel& model, Options complete, const cha
 }
 
 MergePlan plan_with_size(const TimeModel& model, Options complete, const char* name, SizedRule rule,
-                         Decisions* decisions) {
+                         Decisions* decisions, double tie) {
   Options tuned;
   if (complete.is_word(name, kTuned)) {
-    tuned.set(name, best_round_size(model, complete, name, rule));
+    tuned.set(name, best_round_size(model, complete, name, rule, tie));
     complete.set(name, tuned.integer(name));
   }
   MergePlan plan = rule(model, complete, decisions).plan;

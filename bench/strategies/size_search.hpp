@@ -45,12 +45,13 @@ using SizedRule = SizedPlan (*)(const TimeModel&, const Options&, Decisions*);
 
 /// Returns a positive value of the option `name` that gives the fastest buckets, and has as many
 /// trailing zeros as these allow. With more than 2000 tensors, it tries sizes that are 1 % apart.
+/// A larger size wins if its step is longer by at most the fraction `tie`.
 [[nodiscard]] std::int64_t best_round_size(const TimeModel& model, Options complete,
-                                           const char* name, SizedRule rule);
+                                           const char* name, SizedRule rule, double tie = 0);
 
 /// Returns the rule's plan. If the option `name` is kTuned, the plan has best_round_size(), and
 /// records it.
 [[nodiscard]] MergePlan plan_with_size(const TimeModel& model, Options complete, const char* name,
-                                       SizedRule rule, Decisions* decisions);
+                                       SizedRule rule, Decisions* decisions, double tie = 0);
 
 }  // namespace mergewise

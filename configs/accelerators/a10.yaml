@@ -20,12 +20,13 @@ achieved:
   conv_square: {flops: 0.35}
   attention: {flops: 0.3}
   norm: {bandwidth: 0.65}
+  concat: {bandwidth: 0.7}       # like the norm's, it includes PyTorch's slower kernels in 16 bits too
   embedding: {bandwidth: 0.5}
 
 bf16:
   peak_flops: 125e12
   flops_fraction: 0.65
-  achieved: {conv: {flops: 0.44}, conv_square: {flops: 0.7}, attention: {flops: 0.5}, norm: {bandwidth: 0.85}}
+  achieved: {conv: {flops: 0.44}, conv_square: {flops: 0.7}, attention: {flops: 0.5}}
 
 fp32:                            # without tensor cores, at the same fractions as TF32
   peak_flops: 31.2e12

@@ -22,6 +22,7 @@ achieved:                        # round numbers fitted to the throughputs below
   conv_square: {flops: 0.35}     # more arithmetic for each byte; tensor cores have no Winograd algorithm
   attention: {flops: 0.3}        # the GEMM of each head and sample is small
   norm: {bandwidth: 0.65}        # reductions over a batch need a second kernel
+  concat: {bandwidth: 0.7}       # like the norm's, it includes PyTorch's slower kernels in 16 bits too
   embedding: {bandwidth: 0.5}    # gathers rows
 
 # TorchTitan publishes 2973 tokens/s per GPU for Llama-3-8B at batch 1, with FSDP on 64 GPUs and selective activation
@@ -32,7 +33,6 @@ bf16:                            # Llama's default; kinds of layer that are not 
   achieved:
     conv: {flops: 0.44}          # fitted to published runs in channels-last, which need no layout conversions
     conv_square: {flops: 0.7}
-    norm: {bandwidth: 0.85}      # of the traffic of PyTorch's kernels, which 16-bit layers count
     attention: {flops: 0.5}      # assumed for a fused kernel, of the FLOPs that the causal mask leaves
 
 fp32:                            # without tensor cores, at the fractions of v100.yaml

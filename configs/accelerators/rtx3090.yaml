@@ -22,12 +22,13 @@ achieved:
   conv_square: {flops: 1}
   attention: {flops: 0.3}
   norm: {bandwidth: 0.65}
+  concat: {bandwidth: 0.7}       # like the norm's, it includes PyTorch's slower kernels in 16 bits too
   embedding: {bandwidth: 0.5}
 
 bf16:
   peak_flops: 71e12
   flops_fraction: 0.85
-  achieved: {attention: {flops: 0.5}, norm: {bandwidth: 0.85}}
+  achieved: {attention: {flops: 0.5}}
 
 fp32:                            # without tensor cores, at assumed fractions
   peak_flops: 35.6e12

@@ -24,12 +24,13 @@ achieved:                        # round numbers fitted to the throughputs below
   conv_square: {flops: 1.5}      # above 1: cuDNN's Winograd algorithms multiply 2.25 times less than is counted
   attention: {flops: 0.4}        # the GEMM of each head and sample is small
   norm: {bandwidth: 0.75}        # reductions over a batch need a second kernel
+  concat: {bandwidth: 0.8}       # like the norm's, it includes PyTorch's slower kernels in 16 bits too
   embedding: {bandwidth: 0.5}    # gathers rows
 
 fp16:                            # tensor cores, at the fractions that a100.yaml assumes for bf16
   peak_flops: 125e12
   flops_fraction: 0.65
-  achieved: {conv: {flops: 0.44}, conv_square: {flops: 0.7}, attention: {flops: 0.5}, norm: {bandwidth: 0.85}}
+  achieved: {conv: {flops: 0.44}, conv_square: {flops: 0.7}, attention: {flops: 0.5}}
 
 throughput:                      # on one GPU; a model's times are scaled to match one of its entries
   - model: resnet50

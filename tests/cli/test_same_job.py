@@ -6,45 +6,62 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-
-FEW_CASES = ("--strategy", "ddp", "--compressor", "none")
-# Real layers are predicted with a GPU's times, so their run is the one on GPUs.
-ON_GPUS = {"scaling": ("--device", "cuda"), "one_gpu": ()}
-OF_MODELS = ["compressors", "networks", "papers_networks", "quickstart", "scaling"]
-OF_PROFILES = ["demo", "mergecomp", "mg_wfbp", "omgs"]  # They have their own costs, and take no named network.
-NETWORK_FLAGS = ["--cluster ethernet_10g", "--network-gbps 5,50", "--cluster ethernet_1g --network-latency-us 10"]
-JOBS = [(config, flags) for config in OF_MODELS for flags in ["", *NETWORK_FLAGS]]
-JOBS += [(config, "") for config in [*OF_PROFILES, "one_gpu"]] + [
-    ("one_gpu", "--model resnet50 --cluster ethernet_10g")
-]
-JOBS += [("scaling", "--ranks 1,8,32"), ("scaling", "--ranks 4,16 --cluster ethernet_10g"), ("quickstart", "--ranks 3")]
+from flag_pairs import FlagPairs
 
 
 def dry_run(program: Any, config: object, *flags: object) -> dict[str, Any]:
-    return program.json("run", config, *ON_GPUS.get(str(config), ()), *flags, "--dry-run", "--json")
+    # Real layers are predicted with a GPU's times, so their run is the one on GPUs.
+    on_gpus = ("--device", "cuda") if config == "scaling" else ()
+    return program.json("run", config, *on_gpus, *flags, "--dry-run", "--json")
 
 
-def network_of(case: dict[str, Any]) -> str:
-    is_named = case.get("cluster") not in (None, "emulated link") and case["ranks"] > 1
-    return f"{case['cluster']} at {case['gbps']:g} Gbit/s" if is_named else ""
+@pytest.mark.parametrize(("seed", "size"), [(1, 60), pytest.param(2, 800, marks=pytest.mark.nightly)])
+def test_a_simulation_has_the_job_of_the_run(program: Any, tmp_path: Path, seed: int, size: int) -> None:
+    pairs = FlagPairs(program, tmp_path)
+    sample = pairs.sample(seed, size)
+    assert [fault for config, flags in sample for fault in pairs.faults(config, flags)] == []
+    assert pairs.compared > size / 4
 
 
-@pytest.mark.parametrize(("config", "flags"), JOBS)
-def test_a_simulation_has_the_jobs_of_the_run(program: Any, tmp_path: Path, config: str, flags: str) -> None:
-    words = (*flags.split(), *FEW_CASES)
-    run = dry_run(program, config, *words)
-    cases = program.json("simulate", config, *words, "--json", "-o", tmp_path)["cases"]
-    planned = {
-        (job["workload"], job["batch"], job["ranks"], job.get("network", "").partition(" and ")[0])
-        for job in run["groups"]
-    }
-    predicted = {(one["workload"]["name"], one["workload"]["batch"], one["ranks"], network_of(one)) for one in cases}
-    assert predicted == planned
-    compute = run["config"]["compute"]
-    assert {case.get("accelerator") for case in cases} == {None if config in OF_PROFILES else compute["accelerator"]}
-    if compute["mode"] == "gemm":
-        precision = "fp16" if compute["accelerator"] == "v100" else compute["precision"]  # A V100 has no bf16.
-        assert all(f"({precision})" in case["workload"]["times_from"] for case in cases)
+@pytest.mark.parametrize(
+    ("config", "flags"),
+    [
+        ("scaling", ("--ranks 4,16", "--gpu a100")),
+        ("quickstart", ("--ranks 8 --cluster ethernet_25g",)),
+        ("own.yaml", ("--network-gbps 40",)),
+        ("demo", ("--ranks 8",)),
+    ],
+)
+def test_no_shared_flag_asks_for_a_training(program: Any, tmp_path: Path, config: str, flags: tuple[str, ...]) -> None:
+    pairs = FlagPairs(program, tmp_path)
+    assert (pairs.faults(config, flags), pairs.compared) == ([], 1)
+
+
+def test_a_predicted_run_names_its_link_and_the_flag_for_a_training(program: Any, tmp_path: Path) -> None:
+    job = ("simulate", "standard", "--gpu", "a100", "--strategy", "ddp", "-o", tmp_path, "--no-report")
+    introduction = " ".join(program.run(*job, "--ranks", 8).stdout.split("\n\n")[0].split())
+    assert "emulated link of" in introduction and "--gpus-per-node" in introduction
+    assert program.json(*job, "--gpus-per-node", 8, "--json")["verdict"]["clusters"]
+
+
+def test_a_real_network_is_not_predicted(program: Any, tmp_path: Path) -> None:
+    done = program.run("simulate", "cluster", "--gpu", "a100", "--ranks", 8, "-o", tmp_path)
+    assert done.returncode == 2 and "real network" in done.stderr and "--nodes" in done.stderr
+
+
+def test_a_gpu_is_simulated_with_its_compressors(program: Any, make_config: Any) -> None:
+    def compressors(config: object) -> str:
+        return dry_run(program, config, "--model", "resnet18", "--gpu", "v100")["config"]["compute"].get("compressors")
+
+    assert compressors("papers_real") == "simulated"
+    assert compressors(make_config(compute={"compressors": "real"})) != "simulated"
+
+
+def test_a_tuned_fsdp_takes_few_units_in_a_tie(program: Any, tmp_path: Path) -> None:
+    job = ("standard", "--model", "densenet121", "--strategy", "fsdp", "--arithmetic", "bf16", "--gpu", "a100")
+    cluster = ("--nodes", 4, "--gpus-per-node", 2, "--network-gbps", 25)
+    cases = program.json("simulate", *job, *cluster, "--json", "-o", tmp_path)["cases"]
+    assert 1 < max(len(set(case["plan"]["groups"])) for case in cases if case["strategy"] == "fsdp") <= 32
 
 
 @pytest.mark.parametrize("flags", ["--link 20,100", "--cluster ethernet_10g"])

@@ -4,7 +4,6 @@
 #include "bench/cli/commands.hpp"
 #include "bench/cli/options/job_options.hpp"
 #include "bench/cli/options/model_options.hpp"
-#include "bench/cli/options/network_options.hpp"
 #include "bench/cli/options/ratio_option.hpp"
 #include "bench/config/config_keys.hpp"
 #include "bench/config/config_readers.hpp"
@@ -20,41 +19,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <functional>
-#include <set>
 #include <utility>
 
 namespace mergewise {
 namespace {
-
-NamedNetworks networks_in(const JobFlags& flags) {
-  return {.clusters = flags.config.clusters,
-          .bandwidths_gbps = flags.config.bandwidths_gbps,
-          .latencies_us = flags.config.latencies_us};
-}
-
-// Flags that `run` has too change its job as they do there. The others describe a training's
-// hardware, on which the config's strategies are ranked. So do a network and its ranks together,
-// unless the config is itself about named networks.
-bool describes_training(const JobFlags& flags, const Node& root) {
-  if (!flags.describes_hardware()) return false;
-  const bool are_flags_of_run = flags.nodes.empty() && flags.hardware == HardwareConfig{} &&
-                                flags.config.measured == MeasuredSteps{} &&
-                                flags.model.accelerator.empty();
-  if (!root.is_map() || !simulates_link(root) || !are_flags_of_run) return true;
-  const bool has_named_networks = root.at("link").is_map() && !root.at("link").find("a_us");
-  return !has_named_networks && !flags.config.ranks.empty() &&
-         networks_in(flags) != NamedNetworks();
-}
-
-void use_flags_of_run(const JobFlags& flags, RunRequest& request) {
-  const std::vector<int>& ranks = flags.config.ranks;
-  if (std::set(ranks.begin(), ranks.end()).size() < ranks.size())
-    throw InputError("--ranks: a number is given twice, expected once");
-  if (ranks.size() == 1) request.flags.ranks = ranks.front();
-  if (ranks.size() > 1) request.flags.swept_ranks = ranks;
-  use_network_flags("", networks_in(flags), request);
-}
 
 SimulateConfig on_described_hardware(const Node& root, const std::filesystem::path& file,
                                      const JobFlags& flags, const ConfigVocabulary& words) {
@@ -119,7 +87,7 @@ void use_model_flags(JobFlags flags, SimulateConfig& config) {
   } else if (!config.ranks_clusters) {
     config.name = name_with_models(config.name, flags.models);
   }
-  if (config.uses_own_costs() && !config.predicts_replay()) {
+  if (config.uses_own_costs()) {
     throw InputError(fmt::format(
         "--model: {} has no clusters, and takes its costs from its profiles: leave one out",
         config.source.string()));
@@ -161,18 +129,16 @@ SimulateConfig config_with_flags(const std::string& name, const JobFlags& flags,
                                  const StrategySelection& selection,
                                  const std::vector<double>& ratios,
                                  std::vector<StrategyCommand>& commands) {
-  note_split_numbers(flags);
   const FoundConfig found = find_config(name);
   print_notes(found.notes);
   const ConfigVocabulary words = simulation_vocabulary();
   const ConfigVocabulary with_own = selection.with_own_names(words);
   const Node root = parse_file(found.file, kConfigLimits);
-  SimulateConfig config = describes_training(flags, root)
+  SimulateConfig config = flags.describes_hardware()
                               ? on_described_hardware(root, found.file, flags, with_own)
-                              : simulate_config_from(root, found.file, with_own,
-                                                     std::bind_front(use_flags_of_run, flags));
+                              : simulate_config_from(root, found.file, with_own);
   std::vector<std::string> also_read;
-  if (config.ranks_clusters || config.predicts_replay() || selection.narrows()) {
+  if (config.ranks_clusters || selection.narrows()) {
     use_strategies_by_compressor(config, with_own);
     also_read = {"strategies_by_compressor"};
   }

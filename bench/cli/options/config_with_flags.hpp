@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Makes the config of `mergewise simulate CONFIG`, from that file and the flags beside it.
+// Makes the config of `mergewise simulate CONFIG`, from that file and the flags beside it, where
+// these describe no run.
 #pragma once
 
 #include "bench/cli/options/job_flags.hpp"

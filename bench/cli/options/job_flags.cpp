@@ -214,6 +214,13 @@ std::vector<WorkloadConfig> workloads_of(const JobFlags& flags) {
   });
 }
 
+void use_gpu(const std::string& gpu, SimulateConfig& config) {
+  check_flag("--gpu", std::vector{gpu}, "h100");
+  config.accelerator_names = {gpu};
+  config.accelerators = {id_or_path(accelerator_id(gpu, accelerators_directory()), "accelerator",
+                                    accelerator_ids(accelerators_directory()))};
+}
+
 SimulateConfig hardware_of(JobFlags flags) {
   SimulateConfig& config = flags.config;
   config.flags = given_flags(flags);
@@ -236,12 +243,7 @@ SimulateConfig hardware_of(JobFlags flags) {
                                  std::ranges::max(config.ranks), detail::kMaxRanks));
   const ConfigVocabulary words = simulation_vocabulary();
   config.name = job_name(flags);
-  if (const std::string& gpu = flags.model.accelerator; !gpu.empty()) {
-    check_flag("--gpu", std::vector{gpu}, "h100");
-    config.accelerator_names = {gpu};
-    config.accelerators = {
-        id_or_path(words.accelerator_id(gpu), "accelerator", words.accelerators)};
-  }
+  if (!flags.model.accelerator.empty()) use_gpu(flags.model.accelerator, config);
   for (std::string& id : config.clusters) id = id_or_path(id, "cluster", words.clusters);
   if (config.latencies_us.size() == 1) config.latencies_us.clear();
   if (flags.hardware != HardwareConfig{}) config.hardware = flags.hardware;

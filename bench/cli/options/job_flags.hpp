@@ -32,6 +32,9 @@ struct JobFlags {
 /// Returns a workload for each model and batch.
 [[nodiscard]] std::vector<WorkloadConfig> workloads_of(const JobFlags& flags);
 
+/// Makes the value of --gpu the config's only accelerator. Throws InputError for an unknown one.
+void use_gpu(const std::string& gpu, SimulateConfig& config);
+
 /// Returns a config with the flags' hardware and a name, but without workloads and strategies.
 /// Throws InputError if the network or the number of ranks is missing.
 [[nodiscard]] SimulateConfig hardware_of(JobFlags flags);

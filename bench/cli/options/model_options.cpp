@@ -64,7 +64,10 @@ std::string names_several_gpus(std::string text) {
 
 // Returns the config's job with the values that flags have given the same model.
 WorkloadConfig overridden_job(WorkloadConfig job, const WorkloadConfig& named, bool has_batch) {
-  if (has_batch) job.batch = named.batch;
+  if (has_batch) {
+    job.batch = named.batch;
+    job.batch_on_gpus = 0;
+  }
   if (named.image_size > 0) job.image_size = named.image_size;
   if (named.sequence_length > 0) job.sequence_length = named.sequence_length;
   if (named.lora > 0) job.lora = named.lora;
@@ -168,6 +171,14 @@ void add_accumulation_option(CLI::App& command, ModelFlags& flags) {
       ->group(kModelTopic);
 }
 
+void add_host_option(CLI::App& command, std::optional<HostMode>& host) {
+  static const std::map<std::string, HostMode> kHosts{{"eager", HostMode::kEager},
+                                                      {"none", HostMode::kNone}};
+  add_named_option(command, "--host", host, kHosts,
+                   "What launches real layers on a GPU: eager (default) holds them to the pace of "
+                   "eager PyTorch, and none suits a training with CUDA graphs");
+}
+
 void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* lists) {
   const OptionTopic topic(command, kModelTopic);
   if (lists == nullptr) {
@@ -183,11 +194,7 @@ void add_model_options(CLI::App& command, ModelOptions& arguments, ModelLists* l
                   "Use this GPU's modeled layer times instead of the model's real GEMMs, see "
                   "`mergewise list gpus`",
                   lists == nullptr ? nullptr : &lists->batches);
-  static const std::map<std::string, HostMode> kHosts{{"eager", HostMode::kEager},
-                                                      {"none", HostMode::kNone}};
-  add_named_option(command, "--host", arguments.host, kHosts,
-                   "What launches real layers on a GPU: eager (default) holds them to the pace of "
-                   "eager PyTorch, and none suits a training with CUDA graphs");
+  add_host_option(command, arguments.host);
   file->excludes("--model")->excludes("--batch")->excludes("--gpu");
 }
 
@@ -311,8 +318,8 @@ std::vector<std::string> listed_models(const std::vector<WorkloadConfig>& jobs) 
   for (const WorkloadConfig& job : jobs) {
     if (!job.profile.empty()) {
       throw InputError(
-          fmt::format("the profile {} has its own layer times: leave out flags such as --batch and "
-                      "--arithmetic",
+          fmt::format("the profile {} has its own layer times: leave out flags such as --batch, "
+                      "--gpu and --arithmetic, or replace it with --model",
                       job.profile.string()));
     }
     add_if_new(models, job.model.empty() ? job.file.string() : job.model);

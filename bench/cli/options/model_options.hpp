@@ -55,6 +55,7 @@ inline constexpr const char* kModelTopic = "Model";
 void add_model_flags(CLI::App& command, ModelFlags& flags, const std::string& gpu_help,
                      std::vector<std::int64_t>* batches = nullptr);
 void add_accumulation_option(CLI::App& command, ModelFlags& flags);
+void add_host_option(CLI::App& command, std::optional<HostMode>& host);
 /// Adds `--loss`, `--attention`, `--weight-dtype`, `--frozen-bits` and `--gpu-memory`.
 void add_memory_options(CLI::App& command, MemoryConfig& memory);
 /// Adds `--model`, `--file` and the flags above, for a command that measures.

@@ -3,6 +3,7 @@
 
 #include "bench/cli/options/job_flags.hpp"
 #include "bench/cli/options/link_option.hpp"
+#include "bench/config/resolve_config.hpp"
 #include "bench/core/error.hpp"
 #include "bench/core/text.hpp"
 #include "bench/tools/simulator/simulation.hpp"
@@ -76,9 +77,14 @@ void use_network_flags(const std::string& link, const NamedNetworks& networks,
     request.networks.reset();
     request.flags.link = LinkFlag::kEmulated;
   }
-  // On named networks, one number is a job's size too, and starts no processes.
-  if (request.networks && request.flags.link != LinkFlag::kReal && request.flags.ranks)
-    request.flags.swept_ranks = {*std::exchange(request.flags.ranks, std::nullopt)};
+  // Where processes stand for ranks, one number is a job's size too, and starts no processes.
+  RunFlags& flags = request.flags;
+  if (flags.link == LinkFlag::kReal || !flags.ranks) return;
+  if (request.networks) {
+    flags.swept_ranks = {*std::exchange(flags.ranks, std::nullopt)};
+  } else if (is_for_one_gpu(request) && flags.ranks > 1) {
+    request.ranks_of_one_gpu = *std::exchange(flags.ranks, std::nullopt);
+  }
 }
 
 std::vector<NamedNetwork> networks_for(const RunConfig& config,

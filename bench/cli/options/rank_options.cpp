@@ -45,13 +45,17 @@ Rendezvous rendezvous_address(const RankArguments& arguments, const RankIdentity
 
 }  // namespace
 
+void use_ranks(const std::vector<int>& values, RankArguments& arguments) {
+  if (std::set(values.begin(), values.end()).size() < values.size())
+    throw InputError("--ranks: a number is given twice, expected once");
+  if (values.size() == 1) arguments.ranks = values.front();
+  if (values.size() > 1) arguments.swept = values;
+}
+
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,
                       int max_ranks, bool takes_list) {
   const auto set_ranks = [&arguments](const std::vector<int>& values) {
-    if (std::set(values.begin(), values.end()).size() < values.size())
-      throw InputError("--ranks: a number is given twice, expected once");
-    if (values.size() == 1) arguments.ranks = values.front();
-    if (values.size() > 1) arguments.swept = values;
+    use_ranks(values, arguments);
   };
   CLI::Option* const ranks =
       takes_list ? command.add_option_function<std::vector<int>>("--ranks", set_ranks, ranks_help)

@@ -27,6 +27,9 @@ struct RankArguments {
   std::string timeout;  ///< as typed; "" if it was not given
 };
 
+/// Stores the values of --ranks. Throws InputError if one is repeated.
+void use_ranks(const std::vector<int>& values, RankArguments& arguments);
+
 /// Adds `--ranks` with the help text `ranks_help`, `--timeout`, and the options for use under a
 /// launcher. With `takes_list`, `--ranks` may have several values.
 void add_rank_options(CLI::App& command, RankArguments& arguments, const std::string& ranks_help,

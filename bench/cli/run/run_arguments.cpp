@@ -10,6 +10,7 @@
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
+#include "bench/loaders/default_batch.hpp"
 #include "bench/loaders/device_rules.hpp"
 #include "bench/loaders/unit_notes.hpp"
 #include "bench/measure/repeat/stored_run.hpp"
@@ -28,6 +29,14 @@
 
 namespace mergewise {
 namespace {
+
+void choose_batches(RunRequest& request) {
+  const DeviceKind device = device_of(request);
+  use_batches_of(device, request.workloads);
+  const bool has_real_layers = compute_mode_of(request) == ComputeMode::kGemm;
+  request.workloads =
+      with_default_batches(request.workloads, layer_device_of(has_real_layers, device));
+}
 
 // Returns how many ranks are started.
 int started_ranks(const RunArguments& arguments, const RankIdentity& identity,
@@ -193,6 +202,8 @@ SessionOptions session_options(const RunArguments& arguments, const RunSource& s
 
 ResolvedRun resolve_run(const RunArguments& arguments) {
   RunSource source = source_of(arguments);
+  check_case_count(source.request);
+  choose_batches(source.request);
   const RunRequest& request = source.request;
   RankArguments rank = arguments.rank;
   if (!source.stored) rank.ranks = request.flags.ranks;
@@ -202,6 +213,7 @@ ResolvedRun resolve_run(const RunArguments& arguments) {
     if (logs) print_notes(notes);
   };
   note(source.notes);
+  note(source.ignored_key_notes);
   if (arguments.dry_run) rank.interface.clear();  // A login node has other interfaces.
   const NetworkOptions network = network_of(rank, request.deadline_ns, device_of(request));
   const std::string out = output_directory(arguments, source);

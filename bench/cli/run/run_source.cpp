@@ -14,7 +14,6 @@
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/device_kind.hpp"
 #include "bench/loaders/compressor_choice.hpp"
-#include "bench/loaders/default_batch.hpp"
 #include "bench/loaders/profile_cases.hpp"
 #include "bench/loaders/shipped_configs.hpp"
 #include "bench/loaders/unit_notes.hpp"
@@ -35,11 +34,12 @@ void use_replay_options(std::vector<ChoiceConfig>& strategies, std::vector<std::
   for (const ChoiceConfig& given : std::exchange(strategies, {})) {
     const ChoiceConfig replayed = with_replay_options(given);
     if (replayed != given) {
-      add_if_new(notes,
-                 fmt::format(
-                     "a run cannot follow the default schedule of {}, so it measures the one "
-                     "without stalls (docs/sharding.md): `mergewise simulate` predicts the default",
-                     given.id));
+      add_if_new(
+          notes,
+          fmt::format("a run cannot follow the default schedule of {}, so it measures the one "
+                      "without stalls (docs/sharding.md): `mergewise simulate --model` predicts "
+                      "the default",
+                      given.id));
     }
     add_if_new(strategies, replayed);
   }
@@ -81,33 +81,43 @@ std::vector<std::string> model_words(const RunArguments& arguments) {
   return arguments.model.file.empty() ? arguments.lists.models : std::vector{arguments.model.file};
 }
 
-void use_models(const RunArguments& arguments, RunSource& source) {
-  const ModelOptions& flags = arguments.model;
-  if (!flags.arithmetic.empty() && flags.accelerator.empty())
-    throw InputError(
-        "--arithmetic beside a config chooses modeled layer times: add --gpu, or set "
-        "`compute.precision` in the config");
-  RunRequest& request = source.request;
-  ModelLists lists = arguments.lists;
-  const bool names_models = !model_words(arguments).empty();
-  if (!names_models && !lists.batches.empty()) lists.models = listed_models(request.workloads);
-  const std::vector<WorkloadConfig> models = workloads_of(flags, lists);
-  if (models.empty()) return;
-  std::ranges::move(replace_models(request.workloads, models, !arguments.lists.batches.empty()),
-                    std::back_inserter(source.notes));
-  request.name = name_with_models(request.name, model_words(arguments));
-  if (names_models) source.owner = JobOwner::kUser;
-  if (flags.accumulation > 0) request.accumulation = flags.accumulation;
-  if (!flags.accelerator.empty()) {
-    request.compute.accelerator = flags.accelerator;
-    request.compute_on_gpus.reset();
-  } else if (request.compute.mode == ComputeMode::kGemm && !have_layer_shapes(models)) {
-    source.notes.emplace_back("the layers are simulated, because a model has no shapes of them");
-  } else {
-    return;
-  }
+// No machine has a GPU's layers beside another device's compressors.
+void use_gpu_flag(const std::string& gpu, RunRequest& request) {
+  request.compute.accelerator = gpu;
+  request.compute_on_gpus.reset();
   request.compute.mode = ComputeMode::kTimed;
   request.compute.precision.reset();
+  request.compute.simulated_compressors = request.compute.simulated_compressors.value_or(true);
+}
+
+// Without --model, the flags for a model apply to each one of the config.
+void use_models(const RunArguments& arguments, RunSource& source) {
+  RunRequest& request = source.request;
+  ModelOptions flags = arguments.model;
+  if (flags.accumulation > 0) request.accumulation = std::exchange(flags.accumulation, 0);
+  if (!flags.accelerator.empty()) use_gpu_flag(flags.accelerator, request);
+  if (!flags.arithmetic.empty() && compute_mode_of(request) == ComputeMode::kGemm) {
+    request.flags.arithmetic =
+        mode_from<Precision>(std::exchange(flags.arithmetic, {}), "arithmetic");
+  } else if (!flags.arithmetic.empty()) {
+    flags.accelerator = accelerator_of(request);
+  }
+  ModelLists lists = arguments.lists;
+  const bool names_models = !model_words(arguments).empty();
+  const bool changes_models = !lists.batches.empty() || !flags.accelerator.empty() ||
+                              flags.image_size > 0 || flags.sequence_length > 0 || flags.lora > 0;
+  if (!names_models && !changes_models) return;
+  if (!names_models) lists.models = listed_models(request.workloads);
+  const std::vector<WorkloadConfig> models = workloads_of(flags, lists);
+  source.notes.append_range(replace_models(request.workloads, models, !lists.batches.empty()));
+  request.name = name_with_models(request.name, model_words(arguments));
+  if (names_models) source.owner = JobOwner::kUser;
+  if (!arguments.model.accelerator.empty()) use_batches_of(DeviceKind::kCuda, request.workloads);
+  if (request.compute.mode == ComputeMode::kGemm && !have_layer_shapes(models)) {
+    source.notes.emplace_back("the layers are simulated, because a model has no shapes of them");
+    request.compute.mode = ComputeMode::kTimed;
+    request.compute.precision.reset();
+  }
 }
 
 void use_rank_flags(const RankArguments& arguments, RunFlags& flags) {
@@ -130,15 +140,13 @@ RunSource from_file(const RunArguments& arguments) {
   if (found.is_shipped) {
     source.owner = JobOwner::kMergewise;
   } else {
-    std::ranges::move(ignored_key_notes(ConfigReader::kRun, root),
-                      std::back_inserter(source.notes));
+    source.ignored_key_notes = ignored_key_notes(ConfigReader::kRun, root);
   }
   // The config keeps only the id of the GPU whose layer times stand in.
   const auto gpu = compute ? compute->find("accelerator") : std::nullopt;
   if (gpu && arguments.model.accelerator.empty())
     std::ranges::move(gpu_name_notes(gpu->text(), false), std::back_inserter(source.notes));
   use_network_flags(arguments.link, arguments.networks, request);
-  use_batches_of(device_of(request), request.workloads);
   use_ratios_in_config(request.workloads, arguments.ratios, root);
   use_models(arguments, source);
   // No default on CPUs depends on the shapes, so model files are read only once there.
@@ -154,6 +162,7 @@ RunSource from_flags(const RunArguments& arguments) {
   workloads = with_ratios(workloads, arguments.ratios, !arguments.lists.batches.empty());
   RunRequest request =
       measuring_request(arguments.model, std::move(workloads), device_kind(arguments.device), "");
+  if (!arguments.model.accelerator.empty()) use_gpu_flag(arguments.model.accelerator, request);
   request.name = name_with_models("", model_words(arguments));
   request.strategies = strategies_named({"wfbp", "single", "ddp", "tuned", "mg_wfbp", "optimal",
                                          "robust", "priority", "deferred_gather"},
@@ -205,10 +214,6 @@ RunSource source_of(const RunArguments& arguments) {
   choose_strategies(arguments, source);
   if (arguments.model.grad_dtype) request.grad_dtype = arguments.model.grad_dtype;
   if (!arguments.nvtx.empty()) request.nvtx = mode_from<RangeLevel>(arguments.nvtx, "NVTX level");
-  check_case_count(request);
-  const bool has_real_layers = compute_mode_of(request) == ComputeMode::kGemm;
-  request.workloads =
-      with_default_batches(request.workloads, layer_device_of(has_real_layers, device_of(request)));
   if (request.nvtx) check_ranges_built_in(*request.nvtx);
   return source;
 }

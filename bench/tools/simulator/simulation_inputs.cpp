@@ -290,7 +290,7 @@ void check_compressors(const SimulateConfig& config, const Simulation& simulatio
   }
 }
 
-// As in a run, a profile's own costs take the place of a link's.
+// As in a run's predictions, a profile's own costs take the place of a link's.
 std::vector<SimulatedWorkload> as_replays(const std::vector<SimulatedWorkload>& workloads,
                                           const RunConfig& run) {
   const std::vector<JobShape> shapes = job_shapes(run, load_named_networks(run));
@@ -299,10 +299,6 @@ std::vector<SimulatedWorkload> as_replays(const std::vector<SimulatedWorkload>& 
     workload.other_arithmetic.reset();
     const bool has_own_costs = workload.profile.all_reduce.has_value();
     check_suits_network(run, workload.profile.name, workload.ratio.has_value(), has_own_costs);
-    if (has_own_costs && workload.profile.ranks) {
-      jobs.push_back(workload);
-      continue;
-    }
     for (const JobShape& shape : shapes) {
       SimulatedWorkload& job = jobs.emplace_back(workload);
       job.profile.ranks = shape.ranks;

@@ -37,6 +37,7 @@ class Method(IntEnum):
     OWN_CLOCKS = 14
     EAGER_PACE = 15
     ONE_SPEED = 16
+    FEWEST_UNITS = 17
 
 
 _PLANNED_BY_COSTS = ("horovod", "mg_wfbp", "omgs", "mergecomp", "tuned", "optimal", "saturation")
@@ -81,6 +82,7 @@ def planner_of(case: Case, method: int, has_table: bool, beside_compute: bool = 
         Method.TIMED_OVERLAP: case.probes or plans_beside_compute,
         # Since then, an emulated link is planned with its own costs, and a slowdown must show in most rounds.
         Method.ONE_SPEED: _follows_costs(case) and (case.link or beside_compute),
+        Method.FEWEST_UNITS: case.strategy == "fsdp" and "tuned" in case.options.values(),
     }
     return _latest(method, changes)
 
@@ -228,5 +230,7 @@ def model_of(case: Case, result: Result, profile: Profile | None) -> int:
         Method.LATENCY_OF_EVERY_RATIO: min_latency_of(case, result) == "alone",
         # It added the traffic of PyTorch's kernels to layers in 16 bits, and refitted the compressors' costs.
         Method.EAGER_PACE: result.simulated and (has_16_bit_layers or "compression_modelled" in case.flags),
+        # It added the loss to layers in 16 bits, and took some of their traffic from older GPUs.
+        Method.FEWEST_UNITS: result.simulated and has_16_bit_layers,
     }
     return _latest(result.method, changes)
