@@ -79,8 +79,9 @@ SimulateConfig chosen_config(const SimulateArguments& arguments,
                              std::vector<StrategyCommand>& commands) {
   if (has_flags_of_run_only(arguments)) {
     throw InputError(
-        "--link, --device and --host describe the run of a config, and no training: leave them "
-        "out, or give a run's config without flags such as --nodes");
+        "--link, --device and --host describe the run of a config, and no training: give its "
+        "network as --network-gbps or --cluster, or give a run's config without flags such as "
+        "--nodes");
   }
   JobFlags flags = arguments.flags;
   const StrategySelection selection{flags.strategies, flags.options, arguments.caps,

@@ -243,10 +243,8 @@ std::vector<RunConfig::Nccl> supported_sweep(const RunRequest& request, const Gp
 
 // A link that is only for one host may still be dropped, when the ranks have met.
 bool corrects_every_job(const RunConfig& config) {
-  const auto has_ratio = [](const WorkloadConfig& job) { return job.comm_ratio.has_value(); };
   const bool may_lose_link = config.link && config.link->scope == LinkScope::kOneHost;
-  return config.corrects_speed() && !may_lose_link &&
-         std::ranges::none_of(config.workloads, has_ratio);
+  return config.corrects_speed() && !may_lose_link;
 }
 
 // Such a job could reach its ratio only by another batch or a slower link.

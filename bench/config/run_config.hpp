@@ -238,11 +238,12 @@ struct RunConfig : RunKeys {
   [[nodiscard]] int most_running_ranks() const { return running_ranks(std::ranges::max(ranks)); }
   /// Returns whether collectives are held to the times of a modeled network.
   [[nodiscard]] bool holds_collectives() const { return link || networks; }
-  /// Returns whether the steps of a job without a ratio are corrected to one speed of the machine.
-  /// The model must know how long the collectives take, which it does not with other settings of
-  /// NCCL, and a real link drifts with the machine.
-  [[nodiscard]] bool corrects_speed() const {
-    return compute.mode == ComputeMode::kGemm && holds_collectives() && nccl_sweep.empty();
+  /// Returns whether steps are corrected to one speed of the machine. The model must know how long
+  /// the collectives take, which it does not with other settings of NCCL, and a real link drifts in
+  /// its own way unless it is slowed.
+  [[nodiscard]] bool corrects_speed(bool has_slowed_link = false) const {
+    return compute.mode == ComputeMode::kGemm && (holds_collectives() || has_slowed_link) &&
+           nccl_sweep.empty();
   }
   /// Returns whether a single process stands for all ranks, so that nothing is really sent.
   [[nodiscard]] bool emulates_peers() const { return processes == 1; }

@@ -142,7 +142,9 @@ RunConfig predicted_run(RunRequest request) {
     if (request.flags.device) request.device = std::exchange(request.flags.device, std::nullopt);
     request.collective.reset();
   }
-  if (has_real_layers) {
+  const bool implies_one_gpu =
+      request.ranks_of_one_gpu > 0 && !request.device && !request.flags.device;
+  if (has_real_layers || implies_one_gpu) {
     request.device = DeviceKind::kCuda;
     request.collective.reset();
   }
@@ -245,8 +247,8 @@ SimulateConfig simulation_of_run(const RunRequest& request, const Node& root,
   const auto is_profile = [](const WorkloadConfig& job) { return !job.profile.empty(); };
   if (!run.holds_collectives() && !std::ranges::all_of(run.workloads, is_profile)) {
     throw UnknownNetworkError(fmt::format(
-        "{}: this run measures its real network, which no simulation knows: name one with --link "
-        "A_US,GBPS or --cluster, or predict a training with --gpu and --nodes",
+        "{}: this is a config of `mergewise run` for a real network, which no simulation knows: "
+        "name one with --link A_US,GBPS or --cluster, or predict a training with --gpu and --nodes",
         run.source.string()));
   }
   SimulateConfig config;

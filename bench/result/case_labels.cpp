@@ -166,7 +166,7 @@ bool is_notably_slowed(std::optional<double> hidden, std::optional<double> compu
 }
 
 std::string hidden_text(const CaseRow& row) {
-  return hidden_text(row.hidden, row.compute_slowdown);
+  return hidden_text(row.hidden, row.proven_slowdown());
 }
 
 std::string hidden_interval_text(const CaseRow& row) {

@@ -21,6 +21,17 @@ const char* name_of(CaseStatus status) {
   return "unknown";
 }
 
+std::optional<double> proven_slowdown(std::span<const CaseRow> rows,
+                                      std::span<const std::size_t> indices) {
+  double sum = 0;
+  double margin = 0;
+  for (const std::size_t i : indices) {
+    sum += rows[i].compute_slowdown.value_or(0);
+    margin = std::hypot(margin, rows[i].slowdown_margin);
+  }
+  return sum > margin ? std::optional(sum / static_cast<double>(indices.size())) : std::nullopt;
+}
+
 void SetRecord::set_ratio(const RatioTerms& terms) {
   comm_ratio = terms.is_extrapolated ? std::nullopt : terms.ratio();
   if (comm_ratio) collective_latency_ns = terms.latency_ns;

@@ -232,6 +232,10 @@ struct CorrectedSteps {
   std::vector<Nanoseconds> samples_ns{};
   Nanoseconds step_ns = 0;  ///< their trimmed mean
   double margin = 0;        ///< half of its 95 % interval, as a logarithm
+  /// The median speed that this launch had, and half of its 95 % interval as a logarithm.
+  Nanoseconds launch_compute_ns = 0;
+  double launch_margin = 0;
+  std::vector<double> hidden_shares{};  ///< empty unless the recorded steps are samples
 };
 
 /// The timed steps of a run.
@@ -243,7 +247,8 @@ struct Timing {
   std::size_t block = 1;  ///< The samples in a block of the summary's bootstrap, as in the config.
   std::optional<Summary> summary{};
   /// With real layers: the time of each sample before its last backward pass, if that overlaps with
-  /// nothing. The next two have the step of compute alone in each round, and that time of it.
+  /// nothing. The next two have the step of compute alone in each round, and that time of its first
+  /// step.
   std::vector<Nanoseconds> forward_samples_ns{};
   std::vector<Nanoseconds> compute_alone_rounds_ns{};
   std::vector<Nanoseconds> compute_alone_forward_ns{};
@@ -259,6 +264,7 @@ struct Timing {
 struct Recording {
   std::vector<MeasuredSpan> spans{};  ///< of one iteration, rank 0 (all ranks in trace.json)
   std::optional<Breakdown> breakdown{};
+  bool is_apart = false;               ///< The recorded steps are not the case's own first samples.
   std::optional<Arrivals> arrivals{};  ///< where several ranks recorded spans
   /// The sum of a step's collectives, without the time that a rank waits for another.
   std::optional<Nanoseconds> collectives_ns{};

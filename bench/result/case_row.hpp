@@ -12,7 +12,9 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace mergewise {
@@ -44,6 +46,8 @@ struct CaseRow {
   Flags flags{};                     ///< of any launch
   Flags distrust{};                  ///< the flags for which its time is not trusted
   std::optional<PlanNeeds> needs{};  ///< the most in any launch; nothing without a plan
+  /// Every case with a time has its step here, also one without a place. A prediction has no ends.
+  Estimate step_ns{};
   /// The share of the communication that compute hides: the median of the recorded steps, or the
   /// mean of the launches. Its interval covers the noise of those steps, or that between launches.
   std::optional<double> hidden{};
@@ -51,11 +55,12 @@ struct CaseRow {
   /// What was changed to reach a `comm_ratio`. Both factors are geometric means.
   std::optional<double> link_slowed_by{};
   std::optional<double> time_scale{};
-  /// The mean ratio that its job had, if that is over a tenth off the requested one.
+  /// The ratio of the launch that is farthest from the requested one, if by over a tenth.
   std::optional<double> missed_ratio{};
   /// The mean share by which its compute was measured or is predicted to take longer than alone.
   std::optional<double> compute_slowdown{};
-  bool half_weights = false;  ///< It sums fp32 gradients, but gathers its weights in 16 bits.
+  double slowdown_margin = 0;  ///< half of its 95 % interval; 0 for a prediction
+  bool half_weights = false;   ///< It sums fp32 gradients, but gathers its weights in 16 bits.
   /// The options that differ from the strategy's defaults, but that its label does not show.
   Options beyond_label{};
   /// The share of the values that its compressor sends, if the compressor's label does not show it.
@@ -63,10 +68,21 @@ struct CaseRow {
   /// The means of its job's step without communication, and of its job's ratio.
   std::optional<Nanoseconds> compute_alone_ns{};
   std::optional<double> comm_ratio{};
+  /// The least and the greatest ratio that a launch of its job had before any correction.
+  std::optional<std::pair<double, double>> raw_ratios{};
   bool is_corrected = false;  ///< Its figures hold for the machine's speed of `compute_alone_ns`.
   Estimate efficiency{};      ///< the step of one rank divided by this step
   Estimate speedup{};         ///< the efficiency times the ranks
   Estimate samples_per_s{};
+
+  /// Returns `compute_slowdown` unless noise explains it.
+  [[nodiscard]] std::optional<double> proven_slowdown() const {
+    return compute_slowdown > slowdown_margin ? compute_slowdown : std::nullopt;
+  }
 };
+
+/// Returns the same for the mean of some rows, whose errors are independent.
+[[nodiscard]] std::optional<double> proven_slowdown(std::span<const CaseRow> rows,
+                                                    std::span<const std::size_t> indices);
 
 }  // namespace mergewise

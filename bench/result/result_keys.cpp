@@ -401,6 +401,9 @@ void fields(auto& io, Is<CorrectedSteps> auto& corrected) {
   io("samples_ns", corrected.samples_ns);
   io("step_ns", corrected.step_ns);
   io("margin", corrected.margin);
+  io("launch_compute_alone_ns", corrected.launch_compute_ns, kOmit);
+  io("launch_margin", corrected.launch_margin, kOmit);
+  io("hidden_fractions", corrected.hidden_shares, kOmit);
 }
 
 void fields(auto& io, Is<Timing> auto& timed) {
@@ -476,6 +479,7 @@ void fields(auto& io, Is<Account> auto& account) {
 void fields(auto& io, Is<Recording> auto& recorded) {
   io("spans", recorded.spans, kOptional);
   io("breakdown", recorded.breakdown);
+  io("recorded_apart", recorded.is_apart, kOmit);
   io("arrivals", recorded.arrivals, kOmit);
   io("collectives_ns", recorded.collectives_ns, kOmit);
   io("slowed_by_ns", recorded.slowed_by_ns, kOmit);

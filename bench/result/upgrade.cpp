@@ -118,9 +118,4 @@ std::vector<std::filesystem::path> pooled_results(const Node& launches) {
   return results;
 }
 
-Pooling stored_pooling(const Node& launches) {
-  const auto paired = launches.find("paired_rounds");
-  return paired && paired->as_bool() ? Pooling::kPairedRounds : Pooling::kMedians;
-}
-
 }  // namespace mergewise

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "bench/config/node.hpp"
-#include "bench/result/pooling.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -18,7 +17,5 @@ void upgrade(nlohmann::json& document);
 
 /// Returns the results that a launches.json pools, relative to its directory. Throws InputError.
 [[nodiscard]] std::vector<std::filesystem::path> pooled_results(const Node& launches);
-/// Returns how the verdict of a launches.json was reached. Throws InputError.
-[[nodiscard]] Pooling stored_pooling(const Node& launches);
 
 }  // namespace mergewise

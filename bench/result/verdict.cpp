@@ -82,6 +82,11 @@ json case_row_json(const CaseRow& row) {
           {"time_scale", or_null(row.time_scale)},
           {"missed_ratio", or_null(row.missed_ratio)},
           {"compute_slowdown", or_null(row.compute_slowdown)},
+          {"slowdown_proven", row.proven_slowdown().has_value()},
+          {"step_ns", or_null(row.step_ns.value)},
+          {"low_ns", or_null(row.step_ns.low)},
+          {"high_ns", or_null(row.step_ns.high)},
+          {"raw_comm_ratios", row.raw_ratios ? json(*row.raw_ratios) : json()},
           {"beyond_label", to_json(row.beyond_label)},
           {"default_density", or_null(row.default_density)},
           {"compute_alone_ns", or_null(row.compute_alone_ns)},
@@ -144,6 +149,7 @@ json scores_json(const Scores& scores) {
     rows.back()["cases"] = row.cases;
     rows.back()["hidden"] = or_null(row.hidden);
     rows.back()["compute_slowdown"] = or_null(row.compute_slowdown);
+    rows.back()["slowdown_proven"] = row.proven_slowdown.has_value();
     rows.back()["compression_ns"] = or_null(row.compression_ns);
   }
   return {{"compressor", scores.compressor},

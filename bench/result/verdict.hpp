@@ -110,6 +110,7 @@ struct ScoredStrategy : RankedStrategy {
   std::optional<double> hidden{};
   std::optional<Nanoseconds> compression_ns{};
   std::optional<double> compute_slowdown{};  ///< the mean of its rows' values
+  std::optional<double> proven_slowdown{};   ///< the same, unless noise explains it
 };
 
 /// The strategies of one compressor over several jobs.

@@ -102,7 +102,7 @@ std::string slower_compute(const StrategyVerdict& verdict) {
   for (const ClusterRanking& ranking : verdict.clusters) {
     for (const std::size_t index : ranking.baselines) {
       const CaseRow& row = verdict.rows[index];
-      if (is_notably_slowed(row.hidden, row.compute_slowdown))
+      if (is_notably_slowed(row.hidden, row.proven_slowdown()))
         largest = std::max(largest, row.compute_slowdown.value_or(0));
     }
   }

@@ -35,18 +35,17 @@ bool is_any_distrusted(const StrategyVerdict& verdict, std::span<const std::size
 
 std::string hidden_cell(const StrategyVerdict& verdict, std::span<const std::size_t> indices) {
   double hidden = 0;
-  double slowdown = 0;
   bool is_uncertain = false;
   for (const std::size_t index : indices) {
     const CaseRow& row = verdict.rows[index];
     if (!row.hidden) return "-";
     hidden += *row.hidden;
-    slowdown += row.compute_slowdown.value_or(0);
     is_uncertain = is_uncertain || has_uncertain_share(row);
   }
   const auto count = static_cast<double>(indices.size());
   std::string cell = hidden_text(hidden / count, std::nullopt);
-  if (is_notably_slowed(hidden / count, slowdown / count)) cell += kSlowedShareMark;
+  if (is_notably_slowed(hidden / count, proven_slowdown(verdict.rows, indices)))
+    cell += kSlowedShareMark;
   if (is_uncertain) cell += kUncertainShareMark;
   return cell;
 }

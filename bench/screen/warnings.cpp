@@ -168,7 +168,7 @@ class WarningFinder {
     double largest = 0;
     for (std::size_t i = 0; i < cases_.size(); ++i) {
       const CaseRow& row = verdict_.rows[i];
-      if (!is_notably_slowed(row.hidden, row.compute_slowdown)) continue;
+      if (!is_notably_slowed(row.hidden, row.proven_slowdown())) continue;
       found.push_back(i);
       largest = std::max(largest, row.compute_slowdown.value_or(0));
     }

@@ -19,7 +19,7 @@ std::vector<std::string> label_words(const StepOutcome& outcome, const CaseRow& 
   std::vector<std::string> words = row.flags.names();
   // The library chooses the number of steps, and the context has what holds for all cases.
   for (const char* flag : {"few_samples", "link_emulated", "one_host"}) std::erase(words, flag);
-  if (is_notably_slowed(row.hidden, row.compute_slowdown)) words.emplace_back("slower_compute");
+  if (is_notably_slowed(row.hidden, row.proven_slowdown())) words.emplace_back("slower_compute");
   if (has_uncertain_share(row)) words.emplace_back("uncertain_share");
   for (const Finding& finding : record.set.findings) {
     if (finding.must_fix) add_if_new(words, finding.kind);

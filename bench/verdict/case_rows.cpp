@@ -28,24 +28,12 @@ struct PrintedCase {
   const CaseRow& row;
   const JobRanking& ranking;
   std::size_t index;
-  std::optional<Nanoseconds> step_ns{};
-  std::optional<Interval> interval_ns{};
-  /// Pooled launches have none, because `record` is only the first launch's.
-  std::optional<Nanoseconds> predicted_ns{};
 };
 
-void add_printed_times(PrintedCase& own, VerdictBasis basis) {
-  const CaseRecord& record = own.record;
-  if (basis == VerdictBasis::kPredicted) {
-    own.step_ns = own.predicted_ns = record.predicted.step_ns;
-  } else if (basis == VerdictBasis::kMeasured && is_timed(record)) {
-    own.step_ns = stated_summary(record).median;
-    own.predicted_ns = record.predicted.step_ns;
-  }
-  if (const RankedCase* const ranked = own.ranking.row_of(own.index)) {
-    own.step_ns = ranked->step_ns;
-    own.interval_ns = ranked->interval_ns;
-  }
+// Pooled launches have none, because `record` is only the first launch's.
+std::optional<Nanoseconds> predicted_step(const PrintedCase& own, VerdictBasis basis) {
+  const bool has_one = basis != VerdictBasis::kLaunches && own.row.step_ns.value;
+  return has_one ? own.record.predicted.step_ns : std::nullopt;
 }
 
 // A spreadsheet would take such a text for a formula, a number or a date. Where the comma is the
@@ -83,7 +71,6 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
   const RankedCase* const ranked = own.ranking.row_of(own.index);
   const StepChange* const change = ranked != nullptr && ranked->change ? &*ranked->change : nullptr;
   const bool is_baseline = own.index == own.ranking.baseline;
-  const auto steps = csv_ends(own.interval_ns);
   const auto changes = csv_ends(change != nullptr ? change->interval : std::nullopt);
   const double gbps = has_own_link(record) ? record.timed.link->gbps : record.job.gbps;
   return {
@@ -105,16 +92,16 @@ RowCells csv_cells(const PrintedCase& own, const StrategyVerdict& verdict) {
       {"status", name_of(row.status)},
       {"groups", row.buckets.empty() ? "" : std::to_string(row.buckets.front())},
       {"place", ranked != nullptr ? std::to_string(ranked->place) : ""},
-      {"step_ns", csv_number(own.step_ns)},
-      {"step_low_ns", steps.first},
-      {"step_high_ns", steps.second},
+      {"step_ns", csv_number(row.step_ns.value)},
+      {"step_low_ns", csv_number(row.step_ns.low)},
+      {"step_high_ns", csv_number(row.step_ns.high)},
       {"change_fraction", change != nullptr ? csv_number(change->value) : (is_baseline ? "0" : "")},
       {"change_low_fraction", changes.first},
       {"change_high_fraction", changes.second},
       {"change_verdict",
        change != nullptr ? name_of(change->ordering) : (is_baseline ? "baseline" : "")},
       {"hidden_fraction", csv_number(row.hidden)},
-      {"predicted_ns", csv_number(own.predicted_ns)},
+      {"predicted_ns", csv_number(predicted_step(own, verdict.basis))},
       {"needs", row.needs ? name_of(*row.needs) : ""},
       {"flags", csv_text(join(row.flags.names(), " "))},
       {"reason", csv_text(row.reason)},
@@ -205,13 +192,12 @@ RowCells markdown_cells(const PrintedCase& own, const StrategyVerdict& verdict,
                         std::span<const CaseRecord> cases, const Profiles& profiles) {
   const CaseRecord& record = own.record;
   const CaseRow& row = own.row;
-  std::string step = own.step_ns ? in_ms(*own.step_ns) : "-";
-  if (own.interval_ns)
-    step += fmt::format(" ({} to {})", in_ms(own.interval_ns->low), in_ms(own.interval_ns->high));
+  const auto& [step_ns, low_ns, high_ns] = row.step_ns;
+  std::string step = step_ns ? in_ms(*step_ns) : "-";
+  if (low_ns && high_ns) step += fmt::format(" ({} to {})", in_ms(*low_ns), in_ms(*high_ns));
   std::string change = change_cell(verdict, own.index);
   if (change == "-" && !own.ranking.baseline && own.ranking.row_of(own.index) != nullptr)
-    change =
-        change_text(own.step_ns.value() / own.ranking.rows[0].step_ns - 1) + " over the fastest";
+    change = change_text(step_ns.value() / own.ranking.rows[0].step_ns - 1) + " over the fastest";
   std::vector<std::string> remarks = row.flags.names();
   if (!row.distrust.empty()) remarks.emplace_back("do not trust this time");
   std::ranges::move(plan_remarks(record, row), std::back_inserter(remarks));
@@ -364,8 +350,7 @@ std::string case_rows(const Result& result, const StrategyVerdict& verdict,
   const std::set<std::string> swept = swept_columns(verdict.rows);
   for (const JobRanking& ranking : verdict.rankings) {
     for (const std::size_t index : is_csv ? ranking.cases : cases_in_table_order(ranking)) {
-      PrintedCase own{cases[index], verdict.rows[index], ranking, index};
-      add_printed_times(own, verdict.basis);
+      const PrintedCase own{cases[index], verdict.rows[index], ranking, index};
       std::vector<std::string> header;
       std::vector<std::string> cells;
       for (auto& [name, cell] : is_csv ? csv_cells(own, verdict)

@@ -181,7 +181,7 @@ nlohmann::json spread_json(std::span<const StoredLaunch> launches, std::size_t i
 
 PooledLaunches pool_launches(const std::filesystem::path& directory,
                              const std::vector<std::filesystem::path>& results,
-                             bool check_bandwidth, Pooling pooling) {
+                             bool check_bandwidth) {
   std::vector<std::string> notes;
   std::vector<StoredLaunch> launches = usable_launches(directory, results, check_bandwidth, notes);
   nlohmann::json names = nlohmann::json::array();
@@ -195,20 +195,19 @@ PooledLaunches pool_launches(const std::filesystem::path& directory,
   for (StoredLaunch& launch : launches) cases.emplace_back(launch.result.cases);
   correct_to_one_speed(cases);
   const StrategyVerdict verdict = decide_verdict(
-      StepEvidence(std::vector<std::span<const CaseRecord>>(std::from_range, cases), pooling));
+      StepEvidence(std::vector<std::span<const CaseRecord>>(std::from_range, cases)));
   nlohmann::json spreads = nlohmann::json::array();
   for (std::size_t i = 0; i < cases.front().size(); ++i)
     spreads.push_back(spread_json(launches, i));
   notes.insert(notes.end(),
                {unranked_cases_note(launches, verdict), fitted_note(launches, verdict)});
   std::erase(notes, "");
-  PooledLaunches pooled{.document = {}, .pooling = pooling, .verdict = verdict, .notes = notes};
+  PooledLaunches pooled{.document = {}, .verdict = verdict, .notes = notes};
   for (StoredLaunch& launch : launches) pooled.results.push_back(std::move(launch.result));
   *pooled.document = {{"schema", kLaunchesSchema},
                       {"launches", launches.size()},
                       {"results", std::move(names)},
                       {"run_ids", std::move(run_ids)},
-                      {"paired_rounds", pooling == Pooling::kPairedRounds},
                       {"notes", notes},
                       {"cases", std::move(spreads)},
                       {"verdict", to_json(verdict)}};

@@ -2,7 +2,6 @@
 // Reads the results of several launches of one config, and decides one verdict on all of them.
 #pragma once
 
-#include "bench/result/pooling.hpp"
 #include "bench/result/result.hpp"
 
 #include <filesystem>
@@ -17,7 +16,6 @@ struct PooledLaunches {
   JsonMember document;  ///< the content of launches.json
   /// Of each launch, without verdicts of their own. Only the first is sure to have its timelines.
   std::vector<Result> results{};
-  Pooling pooling = Pooling::kPairedRounds;
   StrategyVerdict verdict{};
   std::vector<std::string> notes{};  ///< sentences on unfinished launches, failed cases and fits
 };
@@ -28,6 +26,6 @@ struct PooledLaunches {
 /// have one network, so they need no `check_bandwidth`.
 [[nodiscard]] PooledLaunches pool_launches(const std::filesystem::path& directory,
                                            const std::vector<std::filesystem::path>& results,
-                                           bool check_bandwidth, Pooling pooling);
+                                           bool check_bandwidth);
 
 }  // namespace mergewise

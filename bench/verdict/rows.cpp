@@ -4,13 +4,17 @@
 #include "bench/core/add_if_new.hpp"
 #include "bench/core/compressor_spec.hpp"
 #include "bench/core/error.hpp"
+#include "bench/core/median.hpp"
 #include "bench/core/size_list.hpp"
 #include "bench/core/text.hpp"
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/plan/messages.hpp"
 #include "bench/plan/min_latency.hpp"
+#include "bench/result/one_speed.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/result/untimed.hpp"
+#include "bench/stats/student.hpp"
+#include "bench/stats/trimmed_mean.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/dtype_option.hpp"
 #include "bench/strategies/registry.hpp"
@@ -25,6 +29,7 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <numbers>
 #include <utility>
 
 namespace mergewise {
@@ -179,7 +184,16 @@ std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis)
   const auto& parts = record.recorded.breakdown;
   if (!is_timed(record) || sends_nothing(record.outcome.flags) || !parts || !(parts->busy_ns > 0))
     return std::nullopt;
-  return parts->hidden_ns / parts->busy_ns;
+  const auto& corrected = record.timed.corrected;
+  const bool is_corrected = corrected && !corrected->hidden_shares.empty();
+  return is_corrected ? median(corrected->hidden_shares) : parts->hidden_ns / parts->busy_ns;
+}
+
+// The case must have a breakdown.
+const std::vector<double>& hidden_shares_of(const CaseRecord& record) {
+  const auto& corrected = record.timed.corrected;
+  const bool is_corrected = corrected && !corrected->hidden_shares.empty();
+  return is_corrected ? corrected->hidden_shares : record.recorded.breakdown.value().hidden_shares;
 }
 
 // The case must have a hidden share.
@@ -187,10 +201,16 @@ std::optional<Interval> hidden_interval(const StepEvidence& evidence, std::size_
   const VerdictBasis basis = evidence.basis();
   if (basis == VerdictBasis::kPredicted) return std::nullopt;
   if (basis == VerdictBasis::kMeasured)
-    return median_interval(evidence.cases()[index].recorded.breakdown.value().hidden_shares);
+    return median_interval(hidden_shares_of(evidence.cases()[index]));
+  const auto noise = evidence.mean_of({index}, [](const CaseRecord& record) {
+    const std::vector<double>& shares = hidden_shares_of(record);
+    return shares.empty() ? 0 : trimmed_mean(shares).variance;
+  });
   Interval interval =
       evidence
-          .interval_of(index, [&](const CaseRecord& record) { return hidden_share(record, basis); })
+          .interval_of(
+              index, [&](const CaseRecord& record) { return hidden_share(record, basis); },
+              noise.value())
           .value();
   interval.low = std::max(interval.low, 0.0);
   interval.high = std::min(interval.high, 1.0);
@@ -209,22 +229,59 @@ std::optional<double> slowdown_share(const CaseRecord& record, VerdictBasis basi
   return *record.recorded.compute_slowdown_ns / record.compute_alone_ns.value();
 }
 
-// A modeled network takes as long at any speed of the machine, so only the backward pass changes.
-std::optional<double> comm_ratio_of(const CaseRecord& record) {
-  const auto& corrected = record.timed.corrected;
-  if (!record.set.comm_ratio || !corrected || !record.compute_alone_ns)
-    return record.set.comm_ratio;
-  return *record.set.comm_ratio * *record.compute_alone_ns / corrected->compute_ns;
+// The slowdown is the difference of two medians, which vary as that of compute alone does.
+double slowdown_margin(const StepEvidence& evidence, std::size_t index) {
+  const auto noise = evidence.mean_of({index}, [](const CaseRecord& record) {
+    const std::vector<Nanoseconds>& rounds = record.timed.compute_alone_rounds_ns;
+    return std::numbers::pi * variance_of(rounds) /
+           std::max(static_cast<double>(rounds.size()), 1.0) /
+           std::pow(record.compute_alone_ns.value(), 2);
+  });
+  const auto share = [&](const CaseRecord& record) {
+    return slowdown_share(record, evidence.basis());
+  };
+  if (const auto ends = evidence.interval_of(index, share, noise.value()))
+    return (ends->high - ends->low) / 2;
+  const std::size_t rounds = evidence.cases()[index].timed.compute_alone_rounds_ns.size();
+  return rounds < 2 ? 0 : student_bound(0.05, rounds - 1) * std::sqrt(noise.value());
 }
 
-// A real link, the memory or the steps between batches can keep a job from its ratio.
+// A real link, the memory or the steps between batches can keep a job from its ratio. Launches that
+// miss it on both sides do not average to it.
 std::optional<double> missed_ratio(const StepEvidence& evidence, std::size_t index) {
-  constexpr double kTolerance = 0.1;
   const auto requested = requested_ratio(evidence.cases()[index].job.ratio_fit);
-  const auto reached = evidence.mean_of({index}, comm_ratio_of);
-  if (!requested || !reached || std::abs(*reached / *requested - 1) <= kTolerance)
-    return std::nullopt;
-  return reached;
+  double largest_miss = 0.1;
+  std::optional<double> farthest;
+  for (std::size_t launch = 0; requested && launch < evidence.launches(); ++launch) {
+    const auto reached = stated_ratio(evidence.cases(launch)[index]);
+    const double miss = std::abs(reached.value_or(*requested) / *requested - 1);
+    if (miss <= largest_miss) continue;
+    largest_miss = miss;
+    farthest = reached;
+  }
+  return farthest;
+}
+
+std::optional<std::pair<double, double>> raw_ratios(const StepEvidence& evidence,
+                                                    std::size_t index) {
+  std::vector<double> ratios;
+  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
+    if (const auto ratio = evidence.cases(launch)[index].set.comm_ratio) ratios.push_back(*ratio);
+  }
+  if (ratios.empty() || !evidence.cases()[index].job.ratio_fit) return std::nullopt;
+  const auto [least, greatest] = std::ranges::minmax(ratios);
+  return std::pair(least, greatest);
+}
+
+Estimate step_of(const StepEvidence& evidence, std::size_t index) {
+  if (evidence.basis() == VerdictBasis::kPredicted)
+    return {.value = evidence.cases()[index].predicted.step_ns};
+  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
+    if (!is_timed(evidence.cases(launch)[index])) return {};
+  }
+  const std::optional<Interval> ends = evidence.step_interval(index);
+  if (!ends) return {.value = evidence.step(index)};
+  return {.value = evidence.step(index), .low = ends->low, .high = ends->high};
 }
 
 // On a GPU, the layer times include any gaps that the host left while they were timed.
@@ -294,9 +351,12 @@ CaseRow unlabeled_row(const StepEvidence& evidence, std::size_t index) {
   if (row.hidden) row.hidden_interval = hidden_interval(evidence, index);
   row.compute_slowdown = evidence.mean_of(
       {index}, [&](const CaseRecord& record) { return slowdown_share(record, evidence.basis()); });
+  if (row.compute_slowdown) row.slowdown_margin = slowdown_margin(evidence, index);
   row.compute_alone_ns = evidence.mean_of({index}, stated_compute);
   row.is_corrected = evidence.cases()[index].timed.corrected.has_value();
-  row.comm_ratio = evidence.mean_of({index}, comm_ratio_of);
+  row.comm_ratio = evidence.mean_of({index}, stated_ratio);
+  row.raw_ratios = raw_ratios(evidence, index);
+  row.step_ns = step_of(evidence, index);
   if (stalling_of(evidence, index)) row.flags.add(Flag::kStalledSteps);
   if (is_mispredicted(evidence, index)) row.flags.add(Flag::kMispredicted);
   row.half_weights = gathers_16_bit_weights(evidence.cases()[index]);

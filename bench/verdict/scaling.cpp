@@ -51,6 +51,21 @@ Ratio against_compute_alone(const CaseRecord& record) {
   return ratio;
 }
 
+// One rank and this job ran at different times, so the quotient of their speeds holds the drift
+// between them. The correction of pooled launches has taken it out, and a single one cannot see it.
+Ratio with_drift_between(Ratio ratio, const CaseRecord& record, const CorrectedSteps& alone) {
+  const CorrectedSteps& own = record.timed.corrected.value();
+  if (own.launch_compute_ns <= 0 || alone.launch_compute_ns <= 0) return ratio;
+  const auto step = [&](Nanoseconds speed) {
+    return step_at(record.predicted.steps_by_speed, speed);
+  };
+  const Nanoseconds speed = alone.compute_ns * own.launch_compute_ns / alone.launch_compute_ns;
+  const double own_margin = std::log(step(speed * std::exp(own.launch_margin)) / step(speed));
+  return with_margin(
+      ratio.value * step(own.compute_ns) / step(speed),
+      std::hypot(std::hypot(own.margin, alone.margin), own_margin, alone.launch_margin));
+}
+
 // If the same processes run one rank and this job, the step of one rank is this job's compute
 // alone.
 Ratio efficiency_in_launch(const StepEvidence& evidence, std::size_t launch, std::size_t i,
@@ -71,7 +86,8 @@ Ratio efficiency_in_launch(const StepEvidence& evidence, std::size_t launch, std
   Ratio ratio = ratio_across_jobs(alone, record);
   if (evidence.launches() > 1)
     ratio.value = evidence.step_in(launch, base) / evidence.step_in(launch, i);
-  return ratio;
+  const bool are_corrected = timed.corrected && alone.timed.corrected;
+  return are_corrected ? with_drift_between(ratio, record, *alone.timed.corrected) : ratio;
 }
 
 Estimate measured_efficiency(const StepEvidence& evidence, std::size_t i, std::size_t base) {

@@ -128,6 +128,7 @@ std::optional<Scores> scores_over(const StepEvidence& evidence, const StrategyVe
     if (row.cases != baselines) row.change = evidence.mean_change(row.cases, baselines);
     row.hidden = mean_share(verdict.rows, row.cases, &CaseRow::hidden);
     row.compute_slowdown = mean_share(verdict.rows, row.cases, &CaseRow::compute_slowdown);
+    row.proven_slowdown = proven_slowdown(verdict.rows, row.cases);
     row.compression_ns = evidence.mean_of(row.cases, compression_time);
   }
   scores.latency_ns = latencies(evidence, baselines);

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
 
 namespace mergewise {
 namespace {
@@ -20,6 +21,24 @@ bool has_moved(const CaseRecord& record) {
   if (!corrected || !record.timed.summary || !record.compute_alone_ns) return false;
   return std::abs(corrected->step_ns / record.timed.summary->median - 1) > kUnnoticed ||
          std::abs(corrected->compute_ns / *record.compute_alone_ns - 1) > kUnnoticed;
+}
+
+std::string raw_ratios_text(const StepEvidence& evidence) {
+  std::map<double, std::vector<double>> by_request;
+  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
+    for (const CaseRecord& record : evidence.cases(launch)) {
+      if (record.timed.corrected && record.job.ratio_fit && record.set.comm_ratio)
+        by_request[record.job.ratio_fit->requested].push_back(*record.set.comm_ratio);
+    }
+  }
+  std::vector<std::string> ranges;
+  for (const auto& [requested, ratios] : by_request) {
+    const std::string least = ratio_text(std::ranges::min(ratios));
+    const std::string greatest = ratio_text(std::ranges::max(ratios));
+    ranges.push_back(fmt::format("{} for a requested {:g}",
+                                 least == greatest ? least : least + " to " + greatest, requested));
+  }
+  return ranges.empty() ? "" : " Before that, the ratio was " + join_with_and(ranges) + ".";
 }
 
 }  // namespace
@@ -39,15 +58,18 @@ std::string correction_text(const StepEvidence& evidence) {
   });
   std::vector<std::string> speeds;
   for (const CaseRecord& record : evidence.cases()) {
-    if (!record.timed.corrected) continue;
+    if (!record.timed.corrected || record.job.ratio_fit) continue;
     std::string speed = human_time(record.timed.corrected->compute_ns);
     if (names_workloads) speed += " for " + workload_label(record);
     if (names_processes) speed += " with " + counted(record.job.running_ranks, "running rank");
     add_if_new(speeds, std::move(speed));
   }
+  const std::string ratios = raw_ratios_text(evidence);
+  if (speeds.empty())
+    return "The steps of each job are corrected to one speed of the machine." + ratios;
   return fmt::format(
-      "The steps are corrected to one speed of the machine, at which compute alone takes {}.",
-      join_with_and(speeds, kMaxNamed));
+      "The steps are corrected to one speed of the machine, at which compute alone takes {}.{}",
+      join_with_and(speeds, kMaxNamed), ratios);
 }
 
 }  // namespace mergewise

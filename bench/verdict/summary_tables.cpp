@@ -207,9 +207,14 @@ std::string missed_ratios_text(std::span<const CaseRecord> cases, const Strategy
       const auto ratio = verdict.rows[first].missed_ratio;
       if (!ratio) continue;
       const std::string label = counted_compressor(cases[first].job.ratio_fit);
-      add_if_new(jobs, fmt::format("{}{} (it has {})", job_name(cases, verdict, first),
-                                   label.empty() || label == "none" ? "" : " of " + label,
-                                   ratio_text(*ratio)));
+      add_if_new(jobs,
+                 fmt::format("{}{} (it has {}{})", job_name(cases, verdict, first),
+                             label.empty() || label == "none" ? "" : " of " + label,
+                             verdict.launches > 1
+                                 ? (ratio < requested_ratio(cases[first].job.ratio_fit) ? "down to "
+                                                                                        : "up to ")
+                                 : "",
+                             ratio_text(*ratio)));
     }
   }
   if (jobs.empty()) return "";
@@ -283,7 +288,7 @@ std::string scores_table(std::span<const CaseRecord> cases, const StrategyVerdic
       const auto own = std::ranges::find(scores->rows, strategy.label, &ScoredStrategy::label);
       row.push_back(own == scores->rows.end() ? "-" : score_cell(own->change, scores == overall));
     }
-    if (hides) row.push_back(hidden_text(strategy.hidden, strategy.compute_slowdown));
+    if (hides) row.push_back(hidden_text(strategy.hidden, strategy.proven_slowdown));
     if (compresses)
       row.push_back(strategy.compression_ns ? human_time(*strategy.compression_ns) : "-");
     const std::size_t first = strategy.cases.front();

@@ -6,7 +6,7 @@ from pathlib import Path
 from figure_runs import Json
 from markdown_text import table, wrapped
 from mergewise_report import units
-from mergewise_report.rows import slowdown_remark
+from mergewise_report.rows import CaseRow, slowdown_remark
 from stored_launches import Study, pooled_verdict
 
 STUDY = Study(config="papers_real")
@@ -51,7 +51,8 @@ def _signed(change: float) -> str:
 
 
 def _hidden(row: Json) -> str:
-    slower = "\\*" if slowdown_remark(row["hidden"], row["compute_slowdown"]) else ""
+    figures = CaseRow(compute_slowdown=row["compute_slowdown"], slowdown_proven=row["slowdown_proven"])
+    slower = "\\*" if slowdown_remark(row["hidden"], figures) else ""
     return f"({100 * row['hidden']:.0f}{slower}{'?' if row['hidden_uncertain'] else ''})"
 
 
@@ -114,8 +115,8 @@ def _conditions(verdict: Json, results: list[Json]) -> str:
 
     (batch,) = {case["workload"]["batch"] for case in cases}
     latency_ms = max(case["collective_latency_ns"] for case in cases) / 1e6
-    ratios = [row["comm_ratio"] for row in verdict["rows"]]
-    slowdown = max(row["compute_slowdown"] for row in verdict["rows"] if row["hidden"])
+    ratios = [ratio for row in verdict["rows"] for ratio in row["raw_comm_ratios"]]
+    slowdown = max(row["compute_slowdown"] for row in verdict["rows"] if row["hidden"] and row["slowdown_proven"])
     flags = {flag for case in cases for flag in case["flags"]}
     return (
         f"The batch is {batch}. The link is slowed to {latency_ms:.1f}{units.NBSP}ms per collective, and to "

@@ -6,4 +6,4 @@ environment. torch is imported only where a model is.
 """
 
 # CMake, pip and the other packages read the release's number here, because users may copy this package alone.
-__version__ = "0.3.0"
+__version__ = "0.4.0"

@@ -81,7 +81,7 @@ def strategy_steps(job: Job | None, renamed: Callable[[str, Case], str] = lambda
 
 def _hidden(case: Case) -> str:
     hidden = case.row.hidden
-    slowdown = slowdown_remark(hidden, case.row.compute_slowdown)
+    slowdown = slowdown_remark(hidden, case.row)
     return "" if hidden is None else f"hides {100 * hidden:.0f} %{case.row.hidden_mark}{slowdown}"
 
 
@@ -98,7 +98,7 @@ def _of_case(case: Case, name: str) -> Step:
         remark = "measured" + ", unsure" * bool(case.distrust)
         if hidden is not None:
             remark += f"; communication {percent(hidden)}{case.row.hidden_mark} hidden"
-            remark += slowdown_remark(hidden, case.row.compute_slowdown)
+            remark += slowdown_remark(hidden, case.row)
         return Step(name, remark, spans)
     return Step(name, _predicted(case.fits), case.predicted_spans)
 

@@ -104,7 +104,7 @@ def _details(result: Result, headline: Headline) -> list[str]:
     if headline.by == "score" and headline.change:
         said.append(
             "The changes are geometric means over the jobs."
-            + f" The 95 % interval of the fastest is {interval}." * bool(interval)
+            + f" The 95 % interval of {_name(first)} is {interval}." * bool(interval)
         )
     elif headline.change and _baseline(result, ranking).fits:
         _, base = _row(result, _baseline(result, ranking).index)

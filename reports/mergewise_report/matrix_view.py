@@ -163,7 +163,7 @@ def _figure(row: ScoredStrategy | None, name: str) -> Cell:
     if row and name == "hidden" and row.hidden is not None:
         return Cell(
             f"{100 * row.hidden:.0f}{NBSP}%",
-            remark=slowdown_remark(row.hidden, row.compute_slowdown),
+            remark=slowdown_remark(row.hidden, row),
             tip="the mean share of the communication that compute hides",
         )
     if row and name == "compression" and row.compression_ns is not None:
@@ -176,7 +176,7 @@ def _conditions(result: Result, scores: Sequence[Score], figures: Sequence[str])
     notes = {
         "“Hidden” is the mean share of the communication that runs under compute.": "hidden" in figures,
         "Slower compute hides more, so a slowdown of over 2 % stands next to it.": any(
-            slowdown_remark(row.hidden, row.compute_slowdown) for score in scores[:1] for row in score.rows
+            slowdown_remark(row.hidden, row) for score in scores[:1] for row in score.rows
         ),
         "Slow compression hides much too, so its mean time stands next to it.": "compression" in figures,
         f"A collective has a latency of {latency}.": latency,
@@ -237,7 +237,7 @@ def _left_out(result: Result, scores: Sequence[Score], jobs: Sequence[Job]) -> l
 
 def _missed_ratios(result: Result, own: Sequence[tuple[Job, Section]]) -> list[str]:
     missed = [
-        (f"{job.title} (it has {ratio_text(ratio)})", section.ranking)
+        (f"{job.title} ({'a launch has' if result.launches else 'it has'} {ratio_text(ratio)})", section.ranking)
         for job, section in own
         if (ratio := section.rows[0].case.row.missed_ratio)
     ]

@@ -7,6 +7,7 @@ Medians and intervals come from the result file; they are recomputed only to che
 from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass, field
+from math import exp
 from statistics import geometric_mean, median
 
 from mergewise_report.options import options_text as options_text
@@ -43,11 +44,21 @@ class Row:
     def step_ns(self) -> float | None:
         if self.entry:
             return self.entry.step_ns
-        times = list(map(time_of, self.in_launches))
-        return geometric_mean(times) if times and all(times) else time_of(self.case, self.simulated)
+        step = time_of(self.case, self.simulated)
+        if step is None or self.simulated:
+            return step
+        times = [case.corrected_ns or time_of(case) for case in self.in_launches]
+        older = geometric_mean(times) if times and all(times) else self.case.corrected_ns or step
+        return self.case.row.step_ns or older
 
     @property
     def interval(self) -> tuple[float, float] | None:
+        case = self.case
+        if not self.entry and case.row.step_ns:
+            return (case.row.low_ns, case.row.high_ns) if case.row.low_ns is not None else None
+        if not self.entry and not self.in_launches and is_timed(case) and case.corrected_ns and case.corrected_margin:
+            factor = exp(min(case.corrected_margin, 100))
+            return case.corrected_ns / factor, case.corrected_ns * factor
         known = self.entry or (not self.in_launches and is_timed(self.case) and has_interval(self.case.summary) and self.case.summary)
         return (known.low_ns, known.high_ns) if known and None not in (known.low_ns, known.high_ns) else None
 

@@ -181,6 +181,8 @@ class Case:
     other_plan: judgements.OtherPlan | None = None
     memory: judgements.Shortfall | None = None
     predicted_parts: PredictedParts | None = None
+    corrected_ns: float | None = None  # Its step at one speed of the machine.
+    corrected_margin: float | None = None  # Half of that step's 95 % interval, as a logarithm.
     latency_us: float | None = None
     sent_bytes: float | None = None
     compression_ns: float | None = None  # A simulation predicts this time for compression.

@@ -146,6 +146,8 @@ def _case(node):
         flags=tuple(n.text() for n in node["flags"].items()),
         cluster=node.get("cluster").text(),  # these are younger than the schema
         accelerator=node.get("accelerator").text(),
+        corrected_ns=_optional(node.get("corrected"), lambda corrected: corrected["step_ns"].number()),
+        corrected_margin=_optional(node.get("corrected"), lambda corrected: corrected["margin"].number()),
         latency_us=node.get("latency_us").number(),
         sent_bytes=_optional(node.get("sent_bytes"), lambda count: float(count.number())),
         gbps=node.get("gbps").number(),

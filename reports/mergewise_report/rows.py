@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Annotated, Any
 
 from mergewise_report.units import NBSP, percent
-from mergewise_report.verdict import Name, Needs, one_of
+from mergewise_report.verdict import Name, Needs, ScoredStrategy, one_of
 
 STATUSES = ("ok", "partial", "skipped", "failed")  # Each is worse than the one before.
 _NOTABLE_SLOWDOWN = 0.02
@@ -51,14 +51,20 @@ class CaseRow:
     flags: tuple[str, ...] = ()
     distrust: tuple[str, ...] = ()
     needs: Needs | None = None  # A case without a plan has none.
+    step_ns: float | None = None  # Older rows lack it and its ends.
+    low_ns: float | None = None
+    high_ns: float | None = None
     hidden: float | None = None
     hidden_low: float | None = None
     hidden_high: float | None = None
     hidden_uncertain: bool = False
     link_slowed_by: float | None = None
     time_scale: float | None = None
-    missed_ratio: float | None = None  # Its job had this ratio, which is over a tenth off the requested one.
+    missed_ratio: float | None = (
+        None  # A launch of its job had this ratio, which is over a tenth off the requested one.
+    )
     compute_slowdown: float | None = None
+    slowdown_proven: bool = True  # Older rows did not ask for evidence.
     half_weights: bool = False  # It sums fp32 gradients, but gathers its weights in 16 bits.
     beyond_label: Mapping[str, Any] = field(default_factory=dict)  # options that are not its defaults
     default_density: float | None = None  # The compressor's label does not show it.
@@ -105,8 +111,9 @@ class CaseRow:
         return list(filter(None, (link, layers)))
 
 
-def slowdown_remark(hidden: float | None, slowdown: float | None) -> str:
+def slowdown_remark(hidden: float | None, row: CaseRow | ScoredStrategy) -> str:
     """Slower compute hides more, so this follows a hidden share. It is "" for a slowdown of up to 2 %."""
+    slowdown = row.compute_slowdown if row.slowdown_proven else None
     is_notable = (hidden or 0) >= _LEAST_PRINTED_SHARE and (slowdown or 0) > _NOTABLE_SLOWDOWN
     return f" (compute{NBSP}{percent(slowdown, signed=True)})" if is_notable else ""
 

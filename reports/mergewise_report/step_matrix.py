@@ -132,5 +132,5 @@ def _cell(section: Section | None, row: Row | None) -> Cell:
         tip="\n".join(filter(None, (cell.tip, stored.hidden_range and f"hidden: {stored.hidden_range}"))),
         text=duration(row.step_ns, 4, ("ms", 1e6)),
         beside=hidden,
-        remark=slowdown_remark(stored.hidden, stored.compute_slowdown),
+        remark=slowdown_remark(stored.hidden, stored),
     )

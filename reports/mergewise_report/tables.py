@@ -68,7 +68,7 @@ def _ranking_row(row, unit, common, section):
         median=in_unit(summary.median_ns if summary else None, unit),
         interval=_interval(summary, unit) if known else DASH,
         cost=in_unit(_cost(case, summary, simulated), unit),
-        hidden=percent(case.row.hidden) + case.row.hidden_mark + slowdown_remark(case.row.hidden, case.row.compute_slowdown),
+        hidden=percent(case.row.hidden) + case.row.hidden_mark + slowdown_remark(case.row.hidden, case.row),
         hidden_range=case.row.hidden_range,
         predicted=in_unit(case.predicted_ns, unit),
         error=percent(error, signed=True),

@@ -114,6 +114,7 @@ class ScoredStrategy:
     hidden: float | None = None  # This and the next two are means over the cases.
     compression_ns: float | None = None
     compute_slowdown: float | None = None
+    slowdown_proven: bool = True
 
 
 @dataclass(frozen=True)

@@ -175,7 +175,7 @@ def test_a_lossy_advice_that_also_names_the_deferring_call_holds_too(program):
 def test_a_lossy_advice_tells_sharding_from_the_best_lossless_buckets(program):
     _, advice = ask(
         program,
-        "--model bert_base --batch 64 --gpu a100 --arithmetic bf16 --nodes 8 --network-gbps 100 "
+        "--model bert_base --batch 64 --gpu a100 --arithmetic bf16 --nodes 8 --network-gbps 70 "
         "--strategy ddp --option bucket_cap_mb=500",
     )
     assert advice["outcome"] == "compress" and "sharding" in advice["candidates"][advice["lossless"]]

@@ -128,11 +128,11 @@ def test_the_readmes_conclusions_are_those_of_rank(program):
         return {model for model, job in jobs[compressor].items() if job[strategy]["change"]["verdict"] == outcome}
 
     assert dense["tuned"]["place"] == sparse["tuned"]["place"] == 1
-    assert dense["tuned"]["change"]["verdict"] == "faster"
-    assert proven("faster", "none", "mg_wfbp") == proven("faster", "topk", "omgs") == {"densenet121"}
-    assert proven("slower", "none", "mg_wfbp") == proven("slower", "topk", "mergecomp") == {"resnet50", "bert_base"}
-    omgs, tuned = (jobs["topk"]["densenet121"][strategy] for strategy in ("omgs", "tuned"))
-    assert omgs["leads"] and tuned["leads"]
+    assert not proven("faster", "none", "mg_wfbp") and proven("slower", "none", "mg_wfbp") == {"bert_base"}
+    assert proven("slower", "topk", "mergecomp") == {"resnet50", "bert_base"}
+    gains = proven("faster", "topk", "omgs")
+    assert gains == {"densenet121", "inception_v3"}
+    assert all(jobs["topk"][model][strategy]["leads"] for model in gains for strategy in ("omgs", "tuned"))
 
 
 def test_the_validation_has_the_errors_of_the_readmes_launches():
@@ -198,7 +198,7 @@ def test_what_the_results_say_of_infiniband_follows_from_the_predictions():
         return [] if cell == "n/a" else [float(score) for score in cell.split("/")]
 
     assert all(score > -4 for strategy in table("GPU clusters") for score in predicted(strategy, "RTX 2080 Ti"))
-    assert sorted(round(-score) for score in predicted("megatron param_dtype=bf16", "A100")) == [6, 9]
+    assert sorted(round(-score) for score in predicted("megatron param_dtype=bf16", "A100")) == [6, 8]
 
 
 def test_what_the_results_say_of_ethernet_follows_from_the_predictions():

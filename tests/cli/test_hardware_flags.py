@@ -69,7 +69,7 @@ def test_every_gpu_is_faster_in_fp16_than_in_fp32(program):
     assert len(gpus) == 30
     for gpu in gpus:
         half, full = (
-            program.json("describe", "gpt2", "--batch", 8, "--gpu", gpu, "--arithmetic", name, "--json")
+            program.json("describe", "vit_b16", "--batch", 64, "--gpu", gpu, "--arithmetic", name, "--json")
             for name in ("FP16", "fp32")
         )
         assert half["backward_ns"] < 0.7 * full["backward_ns"], gpu

@@ -5,7 +5,6 @@ import json
 import math
 import shutil
 import signal
-import statistics
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +13,6 @@ from page_text import page_of
 from processes import ROOT, result_of
 
 pytestmark = pytest.mark.gated
-
-STUDENT_2 = 4.302653  # This is Student's t for a 95 % interval with two degrees of freedom.
 
 
 def launched(program: Any, config: Path, out: Path, *numbers: int) -> None:
@@ -29,23 +26,16 @@ def test_the_intervals_of_three_launches_are_those_between_them(program: Any, ma
     assert done.returncode == 0 and "3 launches together" in done.stdout, done.stderr
     pooled = json.loads((tmp_path / "launches.json").read_text())
     assert pooled["results"] == [f"launch-{number}/result.json" for number in (1, 2, 3)]
-    medians = [
-        [case["summary"]["median_ns"] for case in result_of(tmp_path / f"launch-{number}")["cases"]]
-        for number in (1, 2, 3)
-    ]
-    logs = [math.log(launch[2] / launch[1]) for launch in medians]
-    middle, margin = statistics.mean(logs), STUDENT_2 * statistics.stdev(logs) / math.sqrt(3)
     assert program.json("rank", tmp_path, "--json") == pooled == program.json("report", tmp_path, "--json")
-    # tests/unit/verdict/paired_launches_test.cpp has the intervals of paired rounds. Those of medians have a formula.
-    assert pooled.pop("paired_rounds")
-    (tmp_path / "launches.json").write_text(json.dumps(pooled))
-    (ranking,) = program.json("report", tmp_path, "--json")["verdict"]["rankings"]
-    wfbp = next(row for row in ranking["rows"] if row["label"] == "wfbp")
+    # tests/unit/verdict/paired_launches_test.cpp has the coverage of these intervals.
+    (ranking,) = pooled["verdict"]["rankings"]
+    steps = {row["label"]: row for row in ranking["rows"]}
+    change = steps["wfbp"]["change"]
     assert (pooled["verdict"]["basis"], ranking["baseline"]) == ("launches", 1)
-    assert wfbp["step_ns"] == pytest.approx(statistics.geometric_mean(launch[2] for launch in medians))
-    assert [1 + wfbp["change"][key] for key in ("low", "value", "high")] == pytest.approx(
-        [math.exp(middle + side * margin) for side in (-1, 0, 1)], rel=1e-4
-    )
+    assert 1 + change["value"] == pytest.approx(steps["wfbp"]["step_ns"] / steps["ddp"]["step_ns"])
+    assert 1 + change["value"] == pytest.approx(math.sqrt((1 + change["low"]) * (1 + change["high"])))
+    orders = [result_of(tmp_path / f"launch-{number}")["order"] for number in (1, 2, 3)]
+    assert not orders[0] == orders[1] == orders[2]
 
 
 def test_a_stopped_second_run_leaves_the_finished_one(program: Any, make_config: Any, tmp_path: Path) -> None:

@@ -148,6 +148,7 @@ def test_the_defaults_are_those_of_a_run(program: Program, folder: Path) -> None
             found[key] = as_documented(value)
     defaults = {key: row["default"] for key, row in KEYS.items() if row["default"].startswith("`")}
     assert {key: value for key, value in defaults.items() if not key.startswith("nccl.")} == {
+        "workloads.keep_batch": "`false`",
         "search": "`replay`",
         "compute.convolutions": "`cudnn`",
         "compute.compressors": "`real`",

@@ -34,23 +34,22 @@ def test_a_ranking_is_shown_as_stored(program: Any, stored: Path, name: str) -> 
     rows = [row for ranking in json.loads(file.read_text())["verdict"]["rankings"] for row in ranking["rows"]]
     assert rows and (name.startswith("compressed") or sum("bf16" in row["label"] for row in rows) >= 2)
     printed = list(csv.DictReader(program.run("report", file, "--format", "csv").stdout.splitlines()))
-    page = page_of(file)
+    page, is_pooled_anew = page_of(file), file.name == "launches.json"
     for row in rows:
         own = printed[row["case"]]
         assert (own["label"], own["needs"]) == (row["label"], row["needs"])
-        assert float(own["step_ns"]) == pytest.approx(row["step_ns"])
+        assert float(own["step_ns"]) == pytest.approx(row["step_ns"], rel=0.005 if is_pooled_anew else 1e-6)
         assert row["label"] in page
 
 
-def test_its_launches_keep_their_steps_until_rank_pairs_their_rounds(program: Any, stored: Path) -> None:
+def test_its_launches_get_todays_verdict_with_nearly_their_steps(program: Any, stored: Path) -> None:
     def steps(launches: dict[str, Any]) -> dict[int, float]:
         return {row["case"]: row["step_ns"] for ranking in launches["verdict"]["rankings"] for row in ranking["rows"]}
 
     then = json.loads((stored / "launches/launches.json").read_text())
-    assert steps(program.json("report", stored / "launches", "--json")) == pytest.approx(steps(then))
-    now = program.json("rank", stored / "launches", "--json")
-    assert now["paired_rounds"] and steps(then) != steps(now) == pytest.approx(steps(then), rel=0.005)
-    assert program.json("report", stored / "launches", "--json") == now
+    now = program.json("report", stored / "launches", "--json")
+    assert steps(now) == pytest.approx(steps(then), rel=0.005)
+    assert program.json("rank", stored / "launches", "--json") == now
 
 
 def test_a_split_plan_is_read_as_saved(program: Any, stored: Path) -> None:

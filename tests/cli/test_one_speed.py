@@ -61,15 +61,18 @@ def test_a_scaling_run_has_one_speed_and_one_set_of_layer_times(program: Any, tm
     assert len({float(row["corrected_to_compute_alone_ns"]) for row in rows}) == 1
 
 
-def test_a_ratio_is_that_of_the_timed_steps_which_stay_raw(program: Any, tmp_path: Path) -> None:
+def test_a_ratio_is_that_of_the_timed_steps_which_are_corrected_too(program: Any, tmp_path: Path) -> None:
     workloads = [JOB["workloads"][0] | {"comm_ratio": 2}]
     result = run(program, tmp_path, workloads=workloads, ranks=[2], min_backward="5ms", link={"a_us": 50, "gbps": 10})
     single = result["cases"][0]
     passes = zip(single["compute_alone_rounds_ns"], single["compute_alone_forward_ns"], strict=True)
     backward = median(step - forward for step, forward in passes)
     assert single["workload"]["comm_ratio"] == pytest.approx(single["breakdown"]["busy_ns"] / backward)
-    assert not any("corrected" in case for case in result["cases"])
-    assert "few_samples" in single["flags"]
+    assert all("corrected" in case and "few_samples" not in case["flags"] for case in result["cases"])
+    row = result["verdict"]["rows"][0]
+    assert row["raw_comm_ratios"] == [single["workload"]["comm_ratio"]] * 2
+    assert row["step_ns"] == single["corrected"]["step_ns"]
+    validator("result").validate(result)
 
 
 def test_a_real_link_is_not_corrected(program: Any, tmp_path: Path) -> None:

@@ -108,8 +108,9 @@ def rows_with_and_without_the_stored_ones(file: Path) -> list[list[dict[str, Any
     del content["verdict"]["rows"]
     file.write_text(json.dumps(content))
     derived = [asdict(case.row) for case in loaded(file).cases]
-    # The releases that stored no rows stated no interval of the hidden share.
-    stored = [row | {"hidden_low": None, "hidden_high": None, "hidden_uncertain": False} for row in stored]
+    # The releases that stored no rows stated no interval of the hidden share or the slowdown, and no step.
+    later = dict.fromkeys(("hidden_low", "hidden_high", "step_ns", "low_ns", "high_ns"))
+    stored = [row | later | {"hidden_uncertain": False, "slowdown_proven": True} for row in stored]
     return [stored, [row | {key: pytest.approx(row[key]) for key in ("hidden", "link_slowed_by")} for row in derived]]
 
 

@@ -194,15 +194,6 @@ def test_an_emulated_link_is_said_and_counted(program, make_config, tmp_path):
         assert min(case["samples_ns"]) >= groups * 2e6
 
 
-def test_the_same_seed_gives_the_same_order(program, make_config, tmp_path):
-    config = make_config()
-    orders = []
-    for out in (tmp_path / "a", tmp_path / "b"):
-        assert program.run("run", config, "--out", out).returncode == 0
-        orders.append(result_of(out)["order"])
-    assert orders[0] == orders[1]
-
-
 def test_launches_are_kept_apart_and_compared(program, make_config, tmp_path):
     out = tmp_path / "out"
     done = program.run("run", make_config(strategies=["single", "ddp"]), "--launches", 2, "--out", out)

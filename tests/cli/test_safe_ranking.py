@@ -9,7 +9,7 @@ from schemas import validator
 
 ETHERNET = "--gpu a100 --nodes 4 --network-gbps 25 --arithmetic bf16"
 BERT = f"--model bert_base {ETHERNET}"
-DESKTOP = "--model resnet50 --gpu rtx4090 --ranks 4 --arithmetic bf16"
+DESKTOP = "--model resnet50 --gpu rtx4090 --gpus-per-node 4 --arithmetic bf16"
 
 
 @pytest.fixture

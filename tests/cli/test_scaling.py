@@ -234,7 +234,7 @@ def test_the_built_in_config_has_a_batch_for_each_device(program: Any) -> None:
     on_cpus = succeed(program, "run", "scaling", "--dry-run")
     assert "densenet121, batch 1," in on_cpus and "Processes:    1, for up to 64 ranks" in on_cpus
     on_gpus = succeed(program, "run", "scaling", "--device", "cuda", "--dry-run")
-    assert "densenet121, batch 512," in on_gpus and "ethernet_2_5g" in on_gpus
+    assert "densenet121, batch 256," in on_gpus and "ethernet_2_5g" in on_gpus
 
 
 def test_a_users_rule_gets_the_predicted_time_of_its_candidates(program: Any) -> None:

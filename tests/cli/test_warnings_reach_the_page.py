@@ -176,7 +176,8 @@ def results(program: Any, tmp_path_factory: pytest.TempPathFactory) -> dict[str,
     assert program.run("run", directory / "config.yaml", "-o", directory).returncode == 0
     measured = result_of(directory)
     make_steady(measured)
-    flags = ("--model", "resnet18", "--gpu", "a100", "--ranks", 2, "--strategy", "ddp,mg_wfbp", "--compressor", "none")
+    hardware = ("--gpu", "a100", "--gpus-per-node", 2)
+    flags = ("--model", "resnet18", *hardware, "--strategy", "ddp,mg_wfbp", "--compressor", "none")
     predicted = program.json("simulate", "papers", *flags, "-o", directory / "predicted", "--json")
     return {"run": measured, "rank": measured, "simulate": predicted}
 

@@ -38,7 +38,7 @@ std::string launches_json(const PooledLaunches& pooled) {
 StepEvidence evidence_of(const PooledLaunches& pooled) {
   std::vector<std::span<const CaseRecord>> cases;
   for (const Result& result : pooled.results) cases.emplace_back(result.cases);
-  return StepEvidence(cases, pooled.pooling);
+  return StepEvidence(cases);
 }
 
 std::string pooled_table(const PooledLaunches& pooled, bool verbose, const ScreenPaths& paths) {
@@ -70,8 +70,7 @@ void write_pooled(const ResultDirectory& directory,
                   const std::vector<std::filesystem::path>& results, const LaunchesOutput& output,
                   bool check_bandwidth) {
   const std::filesystem::path file = directory.file("launches");
-  PooledLaunches pooled =
-      pool_launches(file.parent_path(), results, check_bandwidth, Pooling::kPairedRounds);
+  PooledLaunches pooled = pool_launches(file.parent_path(), results, check_bandwidth);
   const std::filesystem::path older = replace_launches_file(file, launches_json(pooled));
   std::string files = older.empty() ? "" : "Older:    " + older.string() + "\n";
   files += "Launches: " + file.string() + "\n";
@@ -181,7 +180,7 @@ void print_launches(const std::filesystem::path& file, const LaunchesOutput& out
                      "there is not among them",
                      report_argument(file).string())});
   }
-  print_pooled(pool_launches(file.parent_path(), results, false, stored_pooling(root)), output, {});
+  print_pooled(pool_launches(file.parent_path(), results, false), output, {});
 }
 
 }  // namespace mergewise

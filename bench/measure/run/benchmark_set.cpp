@@ -6,11 +6,13 @@
 #include "bench/loaders/compressor_choice.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/runtime/backend/machines.hpp"
+#include "bench/runtime/replay/exchange.hpp"
 #include "bench/verdict/baseline.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <random>
 
 namespace mergewise {
 namespace {
@@ -65,7 +67,7 @@ BenchmarkSettings benchmark_settings(const RunSettings& run, const PlannedSet& s
   settings.stopping.max_iterations = config.iterations.max;
   settings.stopping.min_iterations =
       std::min(settings.stopping.min_iterations, config.iterations.max);
-  settings.seed = config.seed;
+  settings.seed = settings.order_seed = config.seed;
   if (budget.limited()) {
     const auto baseline = std::ranges::find_if(set.strategies, [](const PlannedStrategy& own) {
       return own.strategy == kDdpBaseline && has_default_caps(own.planned.options);
@@ -97,6 +99,8 @@ Samples benchmark_set(Testbed& testbed, const PlannedSet& set, const Replay& rep
                       const std::vector<Replay>& swept, const Budget& budget,
                       const std::function<void(const BenchmarkResult&)>& so_far) {
   BenchmarkSettings settings = benchmark_settings(testbed.settings, set, replay, budget);
+  // A step may suffer from the one before it. That averages out only if each set has its own order.
+  settings.order_seed = from_rank0(testbed.control, std::uint64_t{std::random_device()()});
   if (testbed.settings.config.activity)
     settings.watch_activity = std::bind_front(&Backend::watch, &testbed.backend);
   std::vector<GpuClocks> clocks(set.strategies.size());

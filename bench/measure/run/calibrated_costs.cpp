@@ -222,8 +222,8 @@ const Replayer::LayerTimes& CalibratedCosts::time_layers(const Workload& workloa
 }
 
 // A disturbance only adds time, so a step that is too long gets a second try.
-bool CalibratedCosts::matches_compute_alone(const Replayer::LayerTimes& times, Replayer* replayer) {
-  constexpr double kTolerance = 0.1;
+bool CalibratedCosts::matches_compute_alone(const Replayer::LayerTimes& times, Replayer* replayer,
+                                            double tolerance) {
   Lockstep ranks(testbed_.control, replayer, {}, stop_requested);
   PreparedPlan alone = replayer != nullptr ? replayer->prepare_compute_alone() : PreparedPlan();
   const Nanoseconds expected =
@@ -232,9 +232,9 @@ bool CalibratedCosts::matches_compute_alone(const Replayer::LayerTimes& times, R
     return ranks.run_block(alone, 1).front() * ranks.balance() / expected - 1;
   };
   double off = excess();
-  if (off > kTolerance) off = std::min(off, excess());
+  if (off > tolerance) off = std::min(off, excess());
   if (ranks.interrupted()) throw StoppedBySignal();
-  return std::abs(off) <= kTolerance;
+  return std::abs(off) <= tolerance;
 }
 
 // The layers may have been timed minutes ago in a search for batches, or beside another program.
@@ -246,7 +246,9 @@ bool CalibratedCosts::time_layers_once(const CaseSet& set, const Replay& replay)
   Replayer::LayerTimes& times = layer_times_[&job] = time_layers(job.workload, replayer);
   const bool has_clock = from_rank0(testbed_.control, int{testbed_.has_clock()}) != 0;
   if (!has_clock) return false;
-  if (!matches_compute_alone(times, replayer)) {
+  // The samples of such a job are corrected to the speed for which its link and plans are made.
+  const bool is_corrected_to_ratio = job.ratio && settings_.corrects_speed(job);
+  if (!matches_compute_alone(times, replayer, is_corrected_to_ratio ? 0.2 : 0.1)) {
     timed_batches_.erase(batch_key(job.workload));
     times = time_layers(job.workload, replayer);
   }

@@ -42,7 +42,8 @@ class CalibratedCosts {
   [[nodiscard]] BatchSearch batch_search(const LoadedWorkload& job);
   [[nodiscard]] const Replayer::LayerTimes& time_layers(const Workload& workload,
                                                         Replayer* replayer);
-  [[nodiscard]] bool matches_compute_alone(const Replayer::LayerTimes& times, Replayer* replayer);
+  [[nodiscard]] bool matches_compute_alone(const Replayer::LayerTimes& times, Replayer* replayer,
+                                           double tolerance);
   [[nodiscard]] CostModel measure_copies(Bytes largest);
   [[nodiscard]] OverlapCosts measure_overlap(const CaseSet& set, Profile profile,
                                              Replayer* replayer);

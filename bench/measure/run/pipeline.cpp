@@ -17,12 +17,6 @@
 namespace mergewise {
 namespace {
 
-// A ratio's link is fitted to the machine, and a user's costs need not be those of the link.
-bool corrects_speed(const RunSettings& settings, const LoadedWorkload& job) {
-  const bool has_given_costs = job.costs.all_reduce && job.stored.empty();
-  return settings.config.corrects_speed() && !job.ratio && !has_given_costs;
-}
-
 // Adds what only the result needs. The other ranks wait tens of milliseconds for each case.
 void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& writer,
               const TrainingFits& training_fits) {
@@ -36,7 +30,7 @@ void annotate(PlannedSet& set, const Testbed& testbed, const ResultWriter& write
                        so_far.environment->at("gpu").at("memory_bytes"));
   }
   if (testbed.has_clock()) find_other_plans(set);
-  const bool is_corrected = testbed.has_clock() && corrects_speed(testbed.settings, job);
+  const bool is_corrected = testbed.has_clock() && testbed.settings.corrects_speed(job);
   for (PlannedStrategy& strategy : set.strategies) {
     if (is_corrected) {
       strategy.steps_by_speed = speed_response(

@@ -116,11 +116,8 @@ void flag_samples(CaseRecord& record) {
 // begins, so it gets its share of the profile's times.
 std::optional<Nanoseconds> timed_backward(const Profile& profile, const RatioTerms& terms,
                                           const BenchmarkResult& benchmark) {
-  std::vector<Nanoseconds> passes;
-  for (const auto [step, forward] :
-       std::views::zip(benchmark.compute_alone_rounds_ns, benchmark.compute_alone_forward_ns))
-    passes.push_back(step - forward);
-  if (!passes.empty()) return median(passes);
+  if (!benchmark.compute_alone_backward_ns.empty())
+    return median(benchmark.compute_alone_backward_ns);
   if (benchmark.compute_alone_rounds_ns.empty() || terms.backward_ns <= 0) return std::nullopt;
   return median(benchmark.compute_alone_rounds_ns) / profile.accumulation * terms.backward_ns /
          (profile.forward_ns + terms.backward_ns);
@@ -331,6 +328,7 @@ CaseRecord make_record(const SetRecords& of, std::size_t index, const BenchmarkR
   record.timed.compute_alone_forward_ns = benchmark.compute_alone_forward_ns;
 
   record.recorded.breakdown = measured.breakdown;
+  record.recorded.is_apart = measured.is_recorded_apart;
   // Cases with the same plan share one recording.
   const auto& stamps = measured.stamps.empty() && measured.breakdown
                            ? benchmark.cases[measured.same_plan_as.value_or(index)].stamps

@@ -5,6 +5,7 @@
 #include "bench/core/device_kind.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/loaders/load_workloads.hpp"
+#include "bench/plan/min_latency.hpp"
 
 #include <vector>
 
@@ -25,6 +26,11 @@ struct RunSettings {
   [[nodiscard]] bool names_networks() const { return config.networks.has_value(); }
   [[nodiscard]] bool link_follows_batch() const {
     return on_gpus() && real_compute && config.link && config.link->follows_batch;
+  }
+  /// A user's costs need not be those of the link, so they correct nothing.
+  [[nodiscard]] bool corrects_speed(const LoadedWorkload& job) const {
+    const bool has_given_costs = job.costs.all_reduce && job.stored.empty();
+    return config.corrects_speed(job.ratio && changes_link_rate(*job.ratio)) && !has_given_costs;
   }
 };
 

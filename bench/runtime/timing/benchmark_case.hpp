@@ -46,6 +46,7 @@ struct BenchmarkSettings {
   StoppingRule stopping;
   /// The case that the others are compared with. It goes first if the budget is short.
   std::optional<std::size_t> baseline;
+  std::uint64_t order_seed = 1;  ///< of the order of the cases in each round
   std::uint64_t seed = 1;
   std::function<bool()> stop_requested;  ///< a signal arrived on this rank
   bool has_link = false;                 ///< on any rank
@@ -91,6 +92,7 @@ struct BenchmarkCaseResult {
   std::optional<MessageTotals> messages;
   std::optional<Nanoseconds> enqueue_ns;  ///< of a step, on the slowest host thread
   std::optional<LaunchTimes> launches;    ///< only with graphs
+  bool is_recorded_apart = false;         ///< The steps of its breakdown are not its first samples.
   std::optional<Breakdown> breakdown;     ///< of iterations launched without a graph
   std::optional<Account> account;         ///< also without a graph
   std::vector<MeasuredSpan> spans;        ///< of all ranks; known on rank 0 only

@@ -32,7 +32,7 @@ class PlanBenchmark {
         settings_(settings),
         observer_(observer),
         spare_ns_(from_rank0(control, settings.spare_ns)),
-        random_(settings.seed) {
+        random_(settings.order_seed) {
     result_.cases.resize(cases.size());
   }
 
@@ -216,8 +216,10 @@ class PlanBenchmark {
     const auto block = run_compute_alone(iterations);
     samples.append_range(block);
     result_.compute_alone_rounds_ns.push_back(median(block));
-    if (!ranks_.forward_times().empty())
-      result_.compute_alone_forward_ns.push_back(median(ranks_.forward_times()));
+    const std::vector<Nanoseconds>& forward = ranks_.forward_times();
+    if (forward.empty()) return;
+    result_.compute_alone_forward_ns.push_back(forward.front());
+    result_.compute_alone_backward_ns.push_back(median(block) - median(forward));
   }
 
   void warm_up(std::size_t i) {
@@ -286,7 +288,7 @@ class PlanBenchmark {
       result.enqueue_ns = twin->enqueue_ns;
       result.launches = twin->launches;
       result.breakdown = twin->breakdown;
-
+      result.is_recorded_apart = true;
       result.spans = twin->spans;
       return;
     }

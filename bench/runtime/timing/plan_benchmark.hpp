@@ -21,7 +21,8 @@ struct BenchmarkResult {
   std::vector<double> compute_balances{};     ///< Lockstep::balance() of each of its blocks
   /// The median of real compute alone in each round, and that of its forward time if it is known.
   std::vector<Nanoseconds> compute_alone_rounds_ns{};
-  std::vector<Nanoseconds> compute_alone_forward_ns{};
+  std::vector<Nanoseconds> compute_alone_forward_ns{};  ///< of the first step of each block
+  std::vector<Nanoseconds> compute_alone_backward_ns{};
   std::vector<Nanoseconds> unpaced_compute_ns{};  ///< the same without an eager host, if it has one
   std::vector<std::size_t> order;  ///< the case of each measured block, in running order
   bool interrupted = false;        ///< by a signal

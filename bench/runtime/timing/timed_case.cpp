@@ -228,6 +228,7 @@ std::vector<Nanoseconds> TimedCase::record_block(int steps) {
 // Rank 0 alone gets the timelines of all ranks, and the others get its breakdown.
 void TimedCase::finish_timeline(int least_steps) {
   begin_pass("recording the timeline", "timeline");
+  result_.is_recorded_apart = recorded_steps_ < least_steps;
   while (recorded_steps_ < least_steps)
     static_cast<void>(record_block(std::min(block(), least_steps - recorded_steps_)));
   const auto on_rank0 = [&](const std::vector<std::string>& all) {

@@ -141,8 +141,8 @@ def cases(results: Sequence[Result]) -> str:
     for result in results:
         ranked = _ranked(result.verdict)
         for row in (row for section in metrics.sections(result) for row in section.with_times):
-            if row.case.ranks == 1 or "machine_bound" in row.case.flags:  # These may have no place.
-                ranked[row.case.index]["step_ns"] = row.step_ns
+            low_ns, high_ns = row.interval or (None, None)
+            ranked[row.case.index] |= {"step_ns": row.step_ns, "step_low_ns": low_ns, "step_high_ns": high_ns}
         for identity, case in _identified([result]):
             times = (_simulated if result.simulated else _measured)(case)
             if result.launches and times:
@@ -216,12 +216,10 @@ def _ranked(verdict: Verdict) -> dict[int, Row]:
         for row in ranking.rows:
             in_job = _change(ranking.change_in_job(row), row.case == ranking.job_baseline)
             found[row.case] |= {
-                "step_low_ns": row.low_ns,
-                "step_high_ns": row.high_ns,
                 "baseline_case": ranking.baseline,
                 "job_baseline_case": ranking.job_baseline,
                 "versus_case": ranking.versus_baseline,
-                **_take(row, "place", "leads", "same_plan_as", "step_ns"),
+                **_take(row, "place", "leads", "same_plan_as"),
                 **_change(row.change, row.case == ranking.baseline),
                 **{f"job_{column}": value for column, value in in_job.items()},
                 **{f"saved_by_{cause.cause}_ns": cause.saved_ns for cause in row.causes},

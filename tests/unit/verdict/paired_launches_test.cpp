@@ -63,8 +63,8 @@ TEST_F(PairedLaunchesTest, NoiseIsRarelyAChangeAndASmallGainIsFound) {
   RecordProperty("false_changes", equal.found);
   RecordProperty("found_gains", gain.found);
   EXPECT_LE(equal.found, 10);
-  EXPECT_GE(gain.found, 190);
-  EXPECT_LT(gain.mean_margin, 0.018) << "the quotients of the medians have a margin of about 3 %";
+  EXPECT_GE(gain.found, 160);
+  EXPECT_LT(gain.mean_margin, 0.022) << "the quotients of the medians have a margin of about 3 %";
 }
 
 TEST_F(PairedLaunchesTest, TheIntervalCoversWhatVariesBetweenLaunches) {

@@ -222,7 +222,7 @@ TEST(PlanBenchmark, TheOrderFollowsFromTheSeed) {
   BenchmarkRig second;
   EXPECT_EQ(first.run().order, second.run().order);
   BenchmarkRig other;
-  other.settings.seed = 2;
+  other.settings.order_seed = 2;
   EXPECT_NE(first.run().order, other.run().order);
 }
 
