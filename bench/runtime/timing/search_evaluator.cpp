@@ -23,11 +23,9 @@ constexpr double kProbes = 20;
 constexpr Nanoseconds kLongBlock = 5 * kLongStep;
 // Noise and the error of the prediction seldom reach this factor between two plans of a search.
 constexpr double kImplausible = 1.05;
+constexpr int kAttempts = 4;
 // A plan is compared with so many before it. More would not follow a drifting machine.
 constexpr std::size_t kRecentPlans = 3;
-
-// A very long step has no short disturbance that further attempts would leave out.
-int attempts_for(Nanoseconds step_ns) { return step_ns >= kLongBlock ? 2 : 4; }
 
 int blocks_for(Nanoseconds step_ns) { return step_ns >= kLongStep ? 1 : 5; }
 
@@ -94,7 +92,7 @@ void SearchEvaluator::start() {
     times.push_back(run(plan));
     if (!std::isfinite(times.back())) return;
     std::ranges::sort(times);
-  } while (times[1] > kImplausible * times[0] && std::ssize(times) < attempts_for(first));
+  } while (times[1] > kImplausible * times[0] && std::ssize(times) < kAttempts);
   reference_ns_ = std::max(times[0], 1.0);
   noise_ = std::clamp(times[1] / reference_ns_ - 1, kMinNoise, kMaxNoise);
   over_prediction_.push_back(reference_ns_ / predict(reference_));
@@ -132,9 +130,7 @@ Nanoseconds SearchEvaluator::measure(const MergePlan& plan) {
   const Nanoseconds plausible = kImplausible * std::ranges::min(recent) * predicted;
   Nanoseconds shortest = run(prepared);
   if (!std::isfinite(shortest)) return kUnknown;
-  for (int attempt = 1;
-       attempt < attempts_for(reference_ns_ - settings_.earlier_passes_ns) && shortest > plausible;
-       ++attempt)
+  for (int attempt = 1; attempt < kAttempts && shortest > plausible; ++attempt)
     shortest = std::min(shortest, run(prepared));
   over_prediction_.push_back(shortest / predicted);
   return shortest;

@@ -2,6 +2,7 @@
 // GPT-2, Llama and ViT against their recordings and the papers' counts, and their times in bf16.
 #include "bench/core/error.hpp"
 #include "tests/support/paths.hpp"
+#include "workloads/roofline.hpp"
 #include "workloads/workload.hpp"
 
 #include <fmt/format.h>
@@ -98,13 +99,27 @@ TEST(Bf16, HalvesTheIdealTrafficAddsPyTorchsAndKeepsTheGradients) {
   device.arithmetic = "bf16";
   const Workload narrow = make_workload(model, 1, device);
   double bytes = 0;
-  for (std::size_t i = 0; i < model.layers.size(); ++i) {
-    const LayerWork& work = narrow.layers[i];
+  ASSERT_EQ(narrow.layers.back().layer, "loss");
+  for (const LayerWork& work : narrow.layers)
     bytes += static_cast<double>(work.backward_bytes + 2 * work.added_in_16_bits.backward) / 2;
-  }
   EXPECT_NEAR(narrow.backward_ns(),
               1e9 * bytes / (device.memory_bytes_per_s * device.bandwidth_fraction), 1);
   EXPECT_EQ(narrow.tensors.back().bytes, wide.tensors.back().bytes);
+}
+
+TEST(Bf16, AddsNoTrafficThatAFractionOf32BitsIncludes) {
+  const auto over_ideal = [](const char* gpu) {
+    const Model model = build_model("densenet121");
+    const Accelerator device = shipped_gpu(gpu);
+    std::vector<LayerWork> works = layer_work(model, 64);
+    const LayerTimes with_traffic = roofline(model, 64, works, *device.bf16);
+    const auto norm = std::ranges::find(works, LayerKind::kNorm, &LayerWork::kind);
+    norm->added_in_16_bits = norm->added_in_32_bits = {};
+    const auto index = static_cast<std::size_t>(norm - works.begin());
+    return with_traffic.backward[index] / roofline(model, 64, works, *device.bf16).backward[index];
+  };
+  EXPECT_NEAR(over_ideal("a100"), 1, 1e-6);
+  EXPECT_GT(over_ideal("h200"), 1.5);
 }
 
 // Those trainings also recompute activations and communicate, so they must be somewhat slower.

@@ -86,7 +86,7 @@ TEST(Records, AreWrittenOnceMoreBeforeAFailedDiskEndsTheRun) {
 
 TEST(Records, OfOlderResultsStillSayThatTheComputeIsFarBelowEagerPyTorch) {
   OneSet set = two_strategies();
-  set.planned.costs.compute = GpuCompute{"bf16", 0, 0, "", 4e6};
+  set.planned.costs.compute = GpuCompute{.precision = "bf16", .eager_ns = 4e6};
   EXPECT_EQ(warning_on(set.records().cases(measured(set, 4e6)), Warning::kFasterThanEager), "");
   set.planned.costs.compute->eager_ns = 9e6;
   auto older = set.records().cases(measured(set, 4e6));
