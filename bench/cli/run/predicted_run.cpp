@@ -108,8 +108,9 @@ bool has_flags_of_run_only(const RunArguments& arguments) {
   return !arguments.link.empty() || !arguments.device.empty() || arguments.model.host;
 }
 
-std::optional<SimulatedJobs> predicted_run(RunArguments arguments, const JobFlags& flags) {
-  if (arguments.config.empty() || asks_for_training(flags)) return std::nullopt;
+std::optional<SimulatedJobs> predicted_run(const RunArguments& shared, const JobFlags& flags) {
+  if (shared.config.empty() || asks_for_training(flags)) return std::nullopt;
+  RunArguments arguments = shared;
   add_job_flags(flags, arguments);
   const Node root = parse_file(find_config(arguments.config).file, kConfigLimits);
   if (!may_be_a_run(root, arguments)) return std::nullopt;

@@ -23,11 +23,11 @@ struct SimulatedJobs {
 /// Returns whether --link, --device or --host was given, which only a run can have.
 [[nodiscard]] bool has_flags_of_run_only(const RunArguments& arguments);
 
-/// `arguments` has the flags that `simulate` declares as `run` does, and `flags` the others.
+/// `shared` has the flags that `simulate` declares as `run` does, and `flags` the others.
 /// Returns nothing if the config is a simulation's own, or if the flags describe a training: those
 /// that `run` lacks do so, and so does hardware on which it refuses the job. Prints notes, and
 /// throws InputError for another refusal.
-[[nodiscard]] std::optional<SimulatedJobs> predicted_run(RunArguments arguments,
+[[nodiscard]] std::optional<SimulatedJobs> predicted_run(const RunArguments& shared,
                                                          const JobFlags& flags);
 
 }  // namespace mergewise
