@@ -81,17 +81,20 @@ std::vector<ScreenRow> reference_rows(const StepMatrix::References& references,
   return rows;
 }
 
-const char* matrix_title(VerdictBasis basis) {
+const char* matrix_title(const StrategyVerdict& verdict) {
+  const VerdictBasis basis = verdict.basis;
   if (basis == VerdictBasis::kPredicted)
     return "Each job has the predicted step in ms, and its hidden share:";
-  return basis == VerdictBasis::kLaunches
-             ? "Each job has the mean step of the launches in ms, and its hidden share:"
+  if (basis == VerdictBasis::kLaunches)
+    return "Each job has the mean step of the launches in ms, and its hidden share:";
+  return std::ranges::any_of(verdict.rows, &CaseRow::is_corrected)
+             ? "Each job has the corrected step in ms, and its hidden share:"
              : "Each job has the median step in ms, and its hidden share:";
 }
 
 ScreenTable matrix_table(std::span<const CaseRecord> cases, const Profiles& profiles,
                          const StrategyVerdict& verdict, const StepMatrix& matrix) {
-  ScreenTable table{.title = matrix_title(verdict.basis),
+  ScreenTable table{.title = matrix_title(verdict),
                     .columns = {{.heading = "strategy", .kind = ColumnKind::kText}}};
   for (const std::string& job : matrix.columns)
     table.columns.push_back(

@@ -100,7 +100,10 @@ Samples benchmark_set(Testbed& testbed, const PlannedSet& set, const Replay& rep
                       const std::function<void(const BenchmarkResult&)>& so_far) {
   BenchmarkSettings settings = benchmark_settings(testbed.settings, set, replay, budget);
   // A step may suffer from the one before it. That averages out only if each set has its own order.
-  settings.order_seed = from_rank0(testbed.control, std::uint64_t{std::random_device()()});
+  // A run on a virtual clock exists to be repeated exactly, so it keeps the config's seed.
+  const bool is_repeatable = testbed.group().connection.flags.has(Flag::kVirtualClock);
+  settings.order_seed = from_rank0(
+      testbed.control, is_repeatable ? settings.seed : std::uint64_t{std::random_device()()});
   if (testbed.settings.config.activity)
     settings.watch_activity = std::bind_front(&Backend::watch, &testbed.backend);
   std::vector<GpuClocks> clocks(set.strategies.size());
