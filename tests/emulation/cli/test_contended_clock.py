@@ -232,7 +232,7 @@ def test_a_network_that_is_too_fast_leads_to_a_run_on_the_same_gpus(run):
 @pytest.mark.parametrize(("gpus", "model"), [(1, "h100"), (8, "h100"), (2, "t4")])
 def test_every_job_of_papers_real_reaches_its_ratio(run, gpus, model):
     output, result = run(gpus, model, "papers_real")
-    assert "Each job has the median step in ms" in output
+    assert "Each job has the corrected step in ms" in output
     batches = [line.split()[1:] for line in output.splitlines() if line.startswith("batch ")]
     assert {len(row) for row in batches} == {4}
     assert {int(batch) for row in batches for batch in row} == {case["workload"]["batch"] for case in result["cases"]}
