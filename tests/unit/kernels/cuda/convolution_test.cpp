@@ -98,7 +98,7 @@ TEST_F(CudnnCompute, WithoutTheLibraryTheLayersStayGemms) {
   cudnn_ =
       std::make_unique<Cudnn>(*device_, []() -> void* { throw UnsupportedError("it is missing"); });
   const auto compute = make(GemmPrecision::kTf32);
-  EXPECT_THAT(compute->convolutions(), testing::FieldsAre(0, 2, "it is missing"));
+  EXPECT_THAT(compute->convolutions(), testing::FieldsAre(0, 2, "it is missing", false, ""));
   EXPECT_EQ(calls_of(*compute), std::vector<std::string>(5, "cublasGemmEx"));
 }
 
