@@ -43,10 +43,11 @@ struct CalibrateArguments {
   std::string link;
   std::string buffers = "slice";
   std::vector<std::string> collectives{"all_reduce", "all_gather", "reduce_scatter"};
-  std::vector<std::string> variants = cost_variant_names();
+  std::vector<std::string> variants;
   std::vector<std::string> compressors;
   std::uint64_t seed = 1;
   std::string format = "table";
+  bool verbose = false;
 };
 
 // Parses a size such as "256MiB" or "4096", and rounds it down to a multiple of 4 bytes.
@@ -89,6 +90,14 @@ std::vector<ChoiceConfig> compressors_of(const std::vector<std::string>& texts, 
   return compressors_for(dtype, compressors, names_all(texts), "--compressor");
 }
 
+// Only a profile uses the other variants, and without them a cluster file reaches larger sizes.
+std::vector<std::string> variants_of(const CalibrateArguments& arguments,
+                                     const CalibrationRequest& request) {
+  if (!arguments.variants.empty()) return arguments.variants;
+  if (request.workload) return cost_variant_names();
+  return {name_of(CostVariant::kBackToBack)};
+}
+
 CalibrationRequest request_of(const CalibrateArguments& arguments) {
   CalibrationRequest request;
   request.workload = load_chosen_model(arguments.model, device_kind(arguments.device));
@@ -99,7 +108,7 @@ CalibrationRequest request_of(const CalibrateArguments& arguments) {
   for (const std::string& name : arguments.collectives) {
     request.collectives.push_back(collective_from(name));
   }
-  for (const std::string& name : arguments.variants) {
+  for (const std::string& name : variants_of(arguments, request)) {
     request.variants.push_back(cost_variant_from(name));
   }
   request.grad_dtype = arguments.model.grad_dtype.value_or(DType::kFloat32);
@@ -112,6 +121,7 @@ CalibrationRequest request_of(const CalibrateArguments& arguments) {
   request.seed = arguments.seed;
   request.out = arguments.out;
   request.format = arguments.format;
+  request.shows_fits = arguments.verbose;
   return request;
 }
 
@@ -130,7 +140,7 @@ ConfigFingerprint fingerprint_of(const CalibrateArguments& arguments,
   if (request.link)
     fingerprint["the option --link"] = fmt::format("{},{}", request.link->a_us, request.link->gbps);
   fingerprint["the option --seed"] = std::to_string(request.seed);
-  fingerprint["the option --variants"] = join(arguments.variants);
+  fingerprint["the option --variants"] = join(variants_of(arguments, request));
   fingerprint["the precision of the GEMMs"] = name_of(request.compute.precision);
   fingerprint["--host"] = name_of(request.compute.host.value_or(HostMode::kNone));
   fingerprint["the source of layer times"] = request.measure_layers ? "real GEMMs" : "given times";
@@ -203,9 +213,9 @@ void add_measuring_options(CLI::App& command, CalibrateArguments& arguments) {
   command
       .add_option("--variants", arguments.variants,
                   "Conditions to measure under (beside_compute: overlapped with compute); plans "
-                  "use the last one that was measured")
-      ->delimiter(',')
-      ->capture_default_str();
+                  "use the last one that was measured (default: "
+                  "isolated,back_to_back,beside_compute with a model, else back_to_back)")
+      ->delimiter(',');
   add_compressor_option(command, arguments.compressors,
                         "Also measure this compressor (may be repeated, or all)");
   command
@@ -224,11 +234,12 @@ void add_calibrate_command(CLI::App& app, Action& action) {
   add_model_options(*command, arguments->model);
   command
       ->add_option("-o,--out,--output", arguments->out,
-                   "Profile to write; NAME.calibration.json next to it has the measurements, and "
-                   "NAME.cluster.yaml the network for --cluster")
+                   "NAME or NAME.json: the network for --cluster goes to NAME.cluster.yaml, the "
+                   "measurements to NAME.calibration.json, and a model's profile to this file")
       ->capture_default_str();
   add_measuring_options(*command, *arguments);
   add_format_option(*command, arguments->format);
+  command->add_flag("-v,--verbose", arguments->verbose, "Also print the fitted costs");
   add_rank_options(
       *command, arguments->rank,
       fmt::format("Start this many local ranks (default: one for each GPU, or {} on CPUs)",

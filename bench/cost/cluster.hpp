@@ -35,6 +35,10 @@ struct CollectiveCosts {
 /// Replaces the profile's number of ranks and all of its collective costs.
 void set_costs(Profile& profile, int ranks, const CollectiveCosts& costs);
 
+/// Smaller buffers take mostly their latency, or pass a rate limit as a burst. This is 1 MiB, less
+/// what the rounding to whole ranks may take.
+inline constexpr Bytes kLeastBufferForRate = 1'000'000;
+
 /// The measured times of one collective for one number of ranks. All sizes are above 0. For an
 /// all-gather, the size is what one rank contributes.
 struct Measurement {
@@ -42,6 +46,13 @@ struct Measurement {
   int ranks = 2;
   MeasuredCost cost;
   friend bool operator==(const Measurement&, const Measurement&) = default;
+
+  /// Returns the whole buffer of a point of this size.
+  [[nodiscard]] Bytes buffer_of(Bytes size) const {
+    return size * buffer_factor(collective, ranks);
+  }
+  [[nodiscard]] Bytes largest_buffer() const { return buffer_of(cost.points.back().first); }
+  [[nodiscard]] bool shows_rate() const { return largest_buffer() >= kLeastBufferForRate; }
 };
 
 /// Describes a cluster's interconnect in one of two ways. With link parameters, formulas give the
@@ -75,6 +86,8 @@ struct Cluster {
   std::optional<LinkKind> node_link{};
   double line_gbps = 0;  ///< The given rate, if `network` achieves another one. Otherwise it is 0.
   bool is_flat_ring = false;  ///< `algorithm` is one ring through all ranks, as Gloo's is.
+  /// The share by which the measured times varied, if their calibration warned of that. Else 0.
+  double noise = 0;
   friend bool operator==(const Cluster&, const Cluster&) = default;
 
   /// Returns whether the cluster has costs only for the numbers of ranks that it lists.

@@ -3,6 +3,7 @@
 #include "bench/config/choices.hpp"
 #include "bench/config/file_kind.hpp"
 #include "bench/cost/cluster.hpp"
+#include "bench/cost/fit.hpp"
 
 #include <fmt/format.h>
 
@@ -19,6 +20,7 @@ constexpr Bytes kLargestPoint = Bytes{1} << 40;
 constexpr double kMaxTimeNs = 1e15;
 constexpr double kMinLinkGbps = 1e-6;
 constexpr double kMaxLinkGbps = 1e9;
+constexpr double kMaxNoise = 1e6;
 
 std::string said(const Node& node, const char* what) {
   std::string text = node.as_string();
@@ -63,7 +65,8 @@ MeasuredCost points_from(const Node& list) {
     cost.points.emplace_back(bytes, point.as_list()[1].as_number(1, kMaxTimeNs));
   }
   if (cost.points.empty()) list.fail("'points' is empty, expected at least one [bytes, ns]");
-  return cost;
+  // A cost never falls, so one slow size would otherwise slow all larger ones.
+  return isotonic_fit(std::move(cost.points));
 }
 
 // Returns the linear costs and adds the measured points to the cluster. The cluster's links must
@@ -159,7 +162,7 @@ Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
   reject_other_kind(root, "cluster");
   root.allow_keys({"schema", "name", "description", "source", "gpus_per_node", "network", "node",
                    "algorithm", "accelerator", "all_reduce", "all_gather", "reduce_scatter",
-                   "all_to_all", "transport", "node_link"});
+                   "all_to_all", "transport", "node_link", "noise"});
   if (const auto schema = root.find("schema")) (void)one_of(*schema, "schema", {kSchema});
   Cluster cluster;
   // One id everywhere: results name the cluster, so the name must lead back to the file.
@@ -172,6 +175,7 @@ Cluster cluster_from(const Node& root, const std::filesystem::path& file) {
     cluster.accelerator =
         names_a_file(text) ? std::filesystem::absolute(file.parent_path() / text).string() : text;
   }
+  if (const auto noise = root.find("noise")) cluster.noise = noise->as_number(0, kMaxNoise);
   read_link_kinds(root, cluster);
   const bool has_links = needs_links(root);
   if (has_links) read_links(root, cluster);

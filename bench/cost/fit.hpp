@@ -71,6 +71,12 @@ struct SegmentedFit {
 /// the same points as fit_line(), and std::logic_error if `most` is below 1.
 [[nodiscard]] SegmentedFit fit_segments(MeasuredPoints points, int most = 6);
 
+/// Returns the non-decreasing table that minimizes the squares of log(table / point). A run of
+/// decreasing times becomes its geometric mean (isotonic regression by pooling adjacent violators,
+/// Ayer et al., Annals of Mathematical Statistics 1955). One slow outlier thus raises the following
+/// sizes only a little. The sizes must increase.
+[[nodiscard]] MeasuredCost isotonic_fit(MeasuredPoints points);
+
 /// fit_cost() accepts a line, or a piecewise fit, if its relative error at every point is at most
 /// this.
 inline constexpr double kLineIsGood = 0.05;
@@ -87,8 +93,7 @@ struct FittedCost {
 };
 
 /// Chooses the line if it is accurate enough, otherwise the segments if they are, and otherwise the
-/// table of points. In the table, a run of decreasing times is replaced by its geometric mean
-/// (isotonic regression of the logarithms). Throws InputError if there are no points, if the sizes
+/// isotonic_fit(). Throws InputError if there are no points, if the sizes
 /// do not strictly increase, or if a size or time is invalid.
 [[nodiscard]] FittedCost fit_cost(const MeasuredPoints& points);
 

@@ -12,12 +12,7 @@
 #include <vector>
 
 namespace mergewise {
-namespace {
 
-// Returns the non-decreasing table that minimizes the squares of log(table / point). A run of
-// decreasing times becomes its geometric mean (isotonic regression by pooling adjacent violators,
-// Ayer et al., Annals of Mathematical Statistics 1955). One slow outlier thus raises the following
-// sizes only a little.
 MeasuredCost isotonic_fit(MeasuredPoints points) {
   struct Pool {
     double log_sum;
@@ -42,8 +37,6 @@ MeasuredCost isotonic_fit(MeasuredPoints points) {
   }
   return {std::move(points)};
 }
-
-}  // namespace
 
 FittedCost fit_cost(const MeasuredPoints& points) {
   FittedCost fitted;

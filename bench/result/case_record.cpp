@@ -34,7 +34,11 @@ std::optional<double> proven_slowdown(std::span<const CaseRow> rows,
 
 void SetRecord::set_ratio(const RatioTerms& terms) {
   comm_ratio = terms.is_extrapolated ? std::nullopt : terms.ratio();
-  if (comm_ratio) collective_latency_ns = terms.latency_ns;
+  if (!comm_ratio) return;
+  constexpr double kNotablyLonger = 1.05;
+  collective_latency_ns = terms.latency_ns;
+  if (terms.overlapped_latency_ns > kNotablyLonger * terms.latency_ns)
+    overlapped_latency_ns = terms.overlapped_latency_ns;
 }
 
 void Prediction::set_timeline(Timeline timeline) {

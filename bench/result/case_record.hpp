@@ -138,6 +138,7 @@ struct JobRecord {
   std::optional<double> latency_us{};  ///< of one message on that network
   bool one_node = false;               ///< All ranks share a node, so `gbps` has no effect.
   std::vector<int> measured_ranks{};   ///< on which the cluster's times were measured
+  double network_noise = 0;            ///< that of the cluster
 };
 
 /// A job with one compressor. Its cases share a profile, and are measured interleaved.
@@ -146,6 +147,7 @@ struct SetRecord {
   std::string profile{};               ///< key of Result::profiles
   std::optional<double> comm_ratio{};  ///< what the job had
   std::optional<Nanoseconds> collective_latency_ns{};  ///< by its profile, with any waits
+  std::optional<Nanoseconds> overlapped_latency_ns{};  ///< the same beside layers, if it is longer
   /// How int8 or int4 exchanged their blocks: "flat" or "hierarchical". Otherwise it is "".
   std::string topology{};
   /// Simulated: the accelerator for which the compressor's costs were modeled; "" for given ones.

@@ -191,6 +191,7 @@ void fields(auto& io, Is<JobRecord> auto& job) {
   io("latency_us", job.latency_us, kOmit);
   io("one_node", job.one_node, kOmit);
   io("measured_ranks", job.measured_ranks, kOmit);
+  io("network_noise", job.network_noise, kOmit);
 }
 
 void fields(auto& io, Is<HostPace> auto& pace) {
@@ -233,6 +234,7 @@ void fields(auto& io, Is<SetRecord> auto& set) {
   io("profile", set.profile);
   io.inside("workload")("comm_ratio", set.comm_ratio, kOmit);
   io("collective_latency_ns", set.collective_latency_ns, kOmit);
+  io("overlapped_latency_ns", set.overlapped_latency_ns, kOmit);
   io("topology", set.topology, kOmit);
   io("compression_modelled_on", set.compression_modelled_on, kOmit);
   io("hosts", set.hosts, kOmit);

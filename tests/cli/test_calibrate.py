@@ -68,7 +68,7 @@ def check_rising(used, measured):
 def test_every_collective_is_measured_under_every_condition(program, tmp_path, model):
     profile = tmp_path / "new" / "profile.json"
     # The first odd size is the sixth. A trial beside compute may take 0.3 s, and all of them get 1/18 of the budget.
-    done = program.run("calibrate", "--file", model, "--ranks", "2", "--out", profile, "--largest", "64KiB",
+    done = program.run("calibrate", "--file", model, "--ranks", "2", "--out", profile, "--largest", "64KiB", "-v",
                        "--budget", "180s" if program.sanitized else "60s")
     assert done.returncode == 0, done.stderr
     record = record_of(profile)

@@ -19,6 +19,8 @@ namespace {
 
 using nlohmann::json;
 
+constexpr double kNoisy = 0.2;
+
 json layers_json(const LayerRecord& layers) {
   return {{"times", layers.times},
           {"times_from", layers.times_from},
@@ -36,6 +38,14 @@ std::string slope(double ns_per_byte) { return fmt::format("{:.4g}", ns_per_byte
 
 std::string name_of(const Calibration& calibration) {
   return fmt::format("{} {}", calibration.collective, calibration.variant);
+}
+
+// A copy and the parts of a compressor are none.
+std::optional<Collective> collective_of(const Calibration& calibration) {
+  for (const Collective collective : kCollectives) {
+    if (calibration.collective == mergewise::name_of(collective)) return collective;
+  }
+  return std::nullopt;
 }
 
 std::string rate(const std::optional<double>& gbps) {
@@ -72,7 +82,6 @@ const Calibration* primary_calibration(const CalibrationRecord& record) {
 std::vector<std::string> caveats_of(const Calibration& calibration,
                                     const CalibrationRecord& record) {
   constexpr Bytes kTrustedBeyond = 4;  // times the largest size, where costs have long been linear
-  constexpr double kNoisy = 0.2;
   std::vector<std::string> caveats;
   const Bytes parts = calibration.collective == "all_gather" ? record.ranks : 1;
   const Bytes reached = calibration.points.back().bytes * parts;
@@ -82,10 +91,11 @@ std::vector<std::string> caveats_of(const Calibration& calibration,
                                   calibration.collective, human_bytes(reached), human_bytes(needed),
                                   2 * reached > record.largest ? "--largest" : "--budget"));
   }
-  if (typical_width(calibration).value_or(0) > kNoisy) {
+  const double noise = std::max(typical_width(calibration).value_or(0), back_to_back_noise(record));
+  if (noise > kNoisy) {
     caveats.push_back(
         fmt::format("its times vary by {}: repeat it on quiet hosts, with a core for each rank",
-                    typical_interval(calibration)));
+                    percent_text(noise)));
   }
   if (calibration.faster_than_link) {
     caveats.emplace_back(
@@ -121,16 +131,33 @@ std::vector<std::string> fit_row(const Calibration& calibration) {
   return row;
 }
 
+std::string rates_table(const CalibrationRecord& record) {
+  std::vector<std::vector<std::string>> rows;
+  for (const Calibration& calibration : record.calibrations) {
+    if (calibration.points.empty()) continue;
+    const CalibrationPoint& last = calibration.points.back();
+    const auto collective = collective_of(calibration);
+    const Bytes buffer = last.bytes * (collective ? buffer_factor(*collective, record.ranks) : 1);
+    const double ns_per_byte = last.ns / static_cast<double>(last.bytes);
+    rows.push_back(
+        {calibration.collective, calibration.variant, human_bytes(buffer), human_time(last.ns),
+         rate(collective ? bus_gbps(*collective, record.ranks, ns_per_byte) : std::nullopt),
+         typical_interval(calibration)});
+  }
+  if (rows.empty()) return "";
+  return "\n" +
+         format_table({"operation", "variant", "largest size", "its time", "bus GB/s", "noise"},
+                      rows, 2);
+}
+
 std::string segments_text(const std::vector<Calibration>& calibrations, int ranks) {
   std::vector<std::vector<std::string>> rows;
   for (const Calibration& calibration : calibrations) {
     if (!calibration.segments || calibration.segments->segments.size() < 2) continue;
     for (const SegmentedFit::Segment& segment : calibration.segments->segments) {
       std::optional<double> gbps;
-      for (const Collective collective : kCollectives) {
-        if (calibration.collective != mergewise::name_of(collective)) continue;
-        gbps = bus_gbps(collective, ranks, segment.line.b_ns_per_byte);
-      }
+      if (const auto collective = collective_of(calibration))
+        gbps = bus_gbps(*collective, ranks, segment.line.b_ns_per_byte);
       rows.push_back({calibration.collective, calibration.variant, human_bytes(segment.from),
                       human_bytes(segment.to), human_time(segment.line.a_ns),
                       slope(segment.line.b_ns_per_byte), rate(gbps)});
@@ -188,10 +215,6 @@ json to_json(const CalibrationRecord& record) {
 }
 
 std::string calibration_text(const CalibrationRecord& record) {
-  std::vector<Calibration> all = record.calibrations;
-  if (record.copies) all.push_back(*record.copies);
-  std::vector<std::vector<std::string>> rows;
-  for (const Calibration& calibration : all) rows.push_back(fit_row(calibration));
   std::string text = fmt::format("{}, {}; link: {}\n", record.name, counted(record.ranks, "rank"),
                                  link_text(record));
   if (!record.communicator.empty()) text += record.communicator + "\n";
@@ -210,7 +233,16 @@ std::string calibration_text(const CalibrationRecord& record) {
         "Overlap: a bucket costs compute {}, and a collective slows it down by {}\n",
         human_time(record.overlap->bucket_overhead_ns), percent_text(record.overlap->slowdown));
   }
-  text +=
+  return text + rates_table(record) + warnings;
+}
+
+std::string fits_text(const CalibrationRecord& record) {
+  if (record.untimed) return "";
+  std::vector<Calibration> all = record.calibrations;
+  if (record.copies) all.push_back(*record.copies);
+  std::vector<std::vector<std::string>> rows;
+  for (const Calibration& calibration : all) rows.push_back(fit_row(calibration));
+  std::string text =
       "\n" + format_table({"collective", "variant", "sizes", "interval", "a", "b ns/B", "bus GB/s",
                            "R2", "largest error", "segments", "R2", "largest error"},
                           rows, 2);
@@ -224,7 +256,17 @@ std::string calibration_text(const CalibrationRecord& record) {
       text += fmt::format("Warning: {}: {}\n", name_of(calibration), warning);
     }
   }
-  return text + warnings;
+  return text;
+}
+
+double back_to_back_noise(const CalibrationRecord& record) {
+  double noise = 0;
+  for (const Calibration& calibration : record.calibrations) {
+    const bool is_in_file =
+        collective_of(calibration) && calibration.variant == name_of(CostVariant::kBackToBack);
+    if (is_in_file) noise = std::max(noise, typical_width(calibration).value_or(0));
+  }
+  return noise > kNoisy ? noise : 0;
 }
 
 std::string calibration_verdict(const CalibrationRecord& record) {

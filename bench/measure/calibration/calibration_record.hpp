@@ -60,9 +60,16 @@ struct CalibrationRecord {
 
 [[nodiscard]] nlohmann::json to_json(const CalibrationRecord& record);
 
-/// Formats the linear and the piecewise fit of each collective and variant, the choice for the
-/// profile with its reason, and the warnings.
+/// Formats what was measured, with the rate of each collective and variant.
 [[nodiscard]] std::string calibration_text(const CalibrationRecord& record);
+
+/// Formats their linear and piecewise fits, the choice for the profile with its reason, and the
+/// fits' warnings.
+[[nodiscard]] std::string fits_text(const CalibrationRecord& record);
+
+/// Returns the share by which the noisiest back-to-back collective varied, or 0 if that is too
+/// little for a warning.
+[[nodiscard]] double back_to_back_noise(const CalibrationRecord& record);
 
 /// Returns one line, which starts with "usable", "usable, but" or "not usable" and includes any
 /// advice.

@@ -20,6 +20,8 @@ struct CalibratedCluster {
   int ranks_each = 1;
   std::vector<Measurement> of_all{};
   std::vector<Measurement> of_first_host{};  ///< only with several ranks on each of several hosts
+  std::vector<Measurement> of_first_two{};   ///< hosts; only if there are more
+  double noise = 0;                          ///< as in a Cluster
   std::string accelerator{};                 ///< the id of a known GPU, or ""
 };
 

@@ -102,10 +102,11 @@ std::vector<std::size_t> config_entries(const std::vector<LoadedWorkload>& workl
 }
 
 // A result knows on which ranks its network was measured, but not with which sizes.
-std::shared_ptr<const Cluster> measured_on(const std::vector<int>& measured_ranks) {
+std::shared_ptr<const Cluster> measured_on(const JobRecord& job) {
   const auto cluster = std::make_shared<Cluster>();
   cluster->has_network = false;
-  for (const int ranks : measured_ranks) {
+  cluster->noise = job.network_noise;
+  for (const int ranks : job.measured_ranks) {
     for (const Collective collective : kCollectives)
       cluster->measurements.push_back({collective, ranks, {{{1, 1}, {kMostBytes, 1}}}});
   }
@@ -119,7 +120,7 @@ void add_stored_network(const JobRecord& job, const NetworkName& name, const Pro
   network->costs[job.ranks] = {profile.all_reduce, profile.all_gather, profile.reduce_scatter,
                                profile.all_to_all};
   if (job.one_node) network->gpus_per_node = std::max(network->gpus_per_node, job.ranks);
-  if (!job.measured_ranks.empty()) network->measured = measured_on(job.measured_ranks);
+  if (!job.measured_ranks.empty()) network->measured = measured_on(job);
 }
 
 void add_stored_case(const CaseRecord& record, const Result& result, StoredRun& run) {

@@ -229,6 +229,7 @@ void set_swept(CaseRecord& record, const SweptCase& swept) {
 void note_measured_ranks(CaseRecord& record, const SetRecords& of, const Cluster& cluster,
                          const MergePlan& plan) {
   record.job.measured_ranks = measured_ranks_of(cluster);
+  record.job.network_noise = cluster.noise;
   const TimeModel model(as_replayed(of.set.costs.profile));
   if (!plan.groups.empty() && sends_unmeasured(plan, model, cluster, record.job.ranks))
     record.outcome.flags.add(Flag::kCostsScaled);

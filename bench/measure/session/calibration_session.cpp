@@ -2,7 +2,6 @@
 #include "bench/measure/session/calibration_session.hpp"
 
 #include "bench/core/standard_output.hpp"
-#include "bench/core/terminal.hpp"
 #include "bench/core/text.hpp"
 #include "bench/distributed/control/placement.hpp"
 #include "bench/loaders/compressor_choice.hpp"
@@ -12,9 +11,9 @@
 #include "bench/measure/calibration/rank_group_calibrator.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/stop_signals.hpp"
+#include "bench/measure/session/calibration_screen.hpp"
 #include "bench/measure/session/cluster_calibration.hpp"
 #include "bench/measure/session/shutdown.hpp"
-#include "bench/measure/terminal/device_line.hpp"
 #include "bench/measure/terminal/progress.hpp"
 #include "bench/result/result_directory.hpp"
 #include "bench/result/untimed.hpp"
@@ -41,7 +40,7 @@ constexpr int kMaxPasses = 5;
 constexpr double kLayersPart = 0.2;
 constexpr double kCopiesPart = 0.05;
 constexpr double kOverlapPart = 0.25;
-constexpr double kFirstHostPart = 0.2;
+constexpr double kFirstHostsPart = 0.2;
 
 // Returns whether any cost that plans need was measured. A single rank needs no collective, and
 // copies matter only if buckets are copied into a fusion buffer.
@@ -85,7 +84,7 @@ class CalibrationSession {
   [[nodiscard]] bool measure_copies();
   [[nodiscard]] bool measure_compressors(double parts);
   [[nodiscard]] bool measure_collective(Collective collective, Nanoseconds budget);
-  [[nodiscard]] bool measure_first_host(const std::vector<Collective>& collectives);
+  [[nodiscard]] bool measure_first_hosts(const std::vector<Collective>& collectives);
   [[nodiscard]] bool measure_overlap();
   void keep_calibrations();
   [[nodiscard]] RankGroupCalibrator calibrator();
@@ -167,7 +166,7 @@ bool CalibrationSession::measure() {
     record_.notes.emplace_back("a single rank communicates nothing: start more with --ranks");
     return true;
   }
-  if (!measure_first_host(collectives)) return false;
+  if (!measure_first_hosts(collectives)) return false;
   const auto& variants = request_.variants;
   if (std::ranges::contains(variants, CostVariant::kBesideCompute)) {
     make_load();
@@ -181,15 +180,13 @@ bool CalibrationSession::measure() {
   return measure_overlap();
 }
 
-// The cluster file needs the links inside a host too.
-bool CalibrationSession::measure_first_host(const std::vector<Collective>& collectives) {
-  if (!cluster_->needs_first_host(record_)) return true;
-  announce("calibrating the ranks of " + cluster_->first_host());
+bool CalibrationSession::measure_first_hosts(const std::vector<Collective>& collectives) {
+  control_.set_phase("calibrating the first hosts");
   const auto show = [this](const std::string& where, const std::string& detail) {
-    progress_.show(where + " inside a host", detail, left());
+    progress_.show(where + " on the first hosts", detail, left());
   };
-  return cluster_->measure_first_host(
-      backend_, collectives, kFirstHostPart * left(),
+  return cluster_->measure_first_hosts(
+      backend_, record_, collectives, kFirstHostsPart * left(),
       ThoroughCalibration{{CostVariant::kBackToBack}, nullptr, show});
 }
 
@@ -376,8 +373,7 @@ bool CalibrationSession::stopped() {
 void CalibrationSession::write(bool complete) {
   record_.complete = complete;
   if (control_.rank() != 0) return;
-  if (!has_kept_older_files_)
-    back_up_with_timestamp({request_.out, record_file(request_.out), cluster_file(request_.out)});
+  if (!has_kept_older_files_) back_up_with_timestamp({request_.out, record_file(request_.out)});
   has_kept_older_files_ = true;
   if (workload_ && !record_.untimed && calibrated(request_, record_)) {
     Profile profile = make_profile(*workload_, control_.size(), group_.costs);
@@ -397,33 +393,10 @@ void CalibrationSession::write(bool complete) {
     write_file(request_.out, to_json(profile).dump(2) + "\n");
     record_.profile = request_.out.string();
   }
-  cluster_->write(record_);
+  if (complete && calibrated(request_, record_)) cluster_->write(record_);
   keep_foreign_file(record_file(request_.out));
   write_file(record_file(request_.out), to_json(record_).dump(2) + "\n");
   progress_.erase_line();
-}
-
-void print(const CalibrationRequest& request, const CalibrationRecord& record) {
-  if (request.format == "json") {
-    fmt::print(standard_output(), "{}\n", to_json(record).dump(2));
-    return;
-  }
-  const std::string text = fmt::format(
-      "{}{}\nHosts:   {} on {}\nVerdict: {}.\n",
-      device_line(*record.environment, record.link && record.ranks == 1), calibration_text(record),
-      counted(record.ranks, "rank"), hosts_text(record.hosts), calibration_verdict(record));
-  fmt::print("{}", fit_to_terminal(text));
-  if (!record.profile.empty()) {
-    fmt::print("Profile: {} (mergewise plan --profile reads it)\n", record.profile);
-  } else if (record.untimed) {
-    fmt::print("Profile: none, since plans would be made of these times\n");
-  } else {
-    fmt::print("Profile: none, it needs a model: --model ID --batch N, or --file MODEL\n");
-  }
-  fmt::print("Cluster: {}{}\n", record.cluster.empty() ? "none, since " : record.cluster + ": ",
-             record.cluster_text);
-  fmt::print("Record:  {}{}\n", record_file(request.out).string(),
-             record.notes.empty() ? "" : " (its `notes` list what was left out)");
 }
 
 }  // namespace
@@ -479,7 +452,11 @@ ExitCode run_calibration(const CalibrationRequest& request, const RankIdentity& 
                     "size, so no profile was written: give more with --budget",
                     seconds(request.budget_ns)));
   }
-  print(request, record);
+  if (request.format == "json") {
+    fmt::print(standard_output(), "{}\n", to_json(record).dump(2));
+  } else {
+    fmt::print("{}", calibration_screen(request, record));
+  }
   return ExitCode::kOk;
 }
 

@@ -40,6 +40,7 @@ struct CalibrationRequest {
   /// The profile's path. The calibration record goes into the same directory.
   std::filesystem::path out;
   std::string format = "table";  ///< what rank 0 prints
+  bool shows_fits = false;       ///< The table is followed by the fits.
 };
 
 /// Returns the path of a profile's calibration record: "profile.calibration.json" for
@@ -50,9 +51,9 @@ struct CalibrationRequest {
 [[nodiscard]] std::filesystem::path cluster_file(const std::filesystem::path& profile);
 
 /// All ranks must call this. Rank 0 writes the record and the profile after each compressor and
-/// collective, and prints a summary at the end. If a rank fails, the function prints one message
-/// and exits the process with code 3. After a stop signal it writes what is finished and returns
-/// code 3.
+/// collective, and at the end the cluster file and a summary. If a rank fails, the function prints
+/// one message and exits the process with code 3. After a stop signal it writes what is finished
+/// and returns code 3.
 [[nodiscard]] ExitCode run_calibration(const CalibrationRequest& request,
                                        const RankIdentity& identity, const Rendezvous& rendezvous,
                                        const NetworkOptions& network, bool local_launch);

@@ -9,11 +9,13 @@
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/run/stop_signals.hpp"
 #include "bench/result/result.hpp"
+#include "bench/result/result_directory.hpp"
 #include "workloads/workload.hpp"
 
 #include <algorithm>
 #include <filesystem>
 #include <memory>
+#include <ranges>
 #include <utility>
 
 namespace mergewise {
@@ -34,44 +36,66 @@ std::string ClusterCalibration::obstacle(const CalibrationRecord& record) const 
   return is_back_to_back ? "" : "it needs back_to_back among the --variants";
 }
 
-bool ClusterCalibration::needs_first_host(const CalibrationRecord& record) const {
-  return obstacle(record).empty() && hosts_.names.size() > 1 && hosts_.ranks_each() > 1;
-}
-
-bool ClusterCalibration::measure_first_host(Backend& backend,
-                                            const std::vector<Collective>& collectives,
-                                            Nanoseconds budget, const ThoroughCalibration& method) {
-  const std::vector<int> ranks = hosts_.ranks_by_host().front();
-  const std::string scope = control_.numbered("first host");
-  std::unique_ptr<ControlPlane> plane;
-  RankGroup host;
-  host.ranks = static_cast<int>(ranks.size());
-  host.grad_dtype = request_.grad_dtype;
-  if (std::ranges::contains(ranks, control_.rank())) {
-    plane = make_group_control_plane(control_, ranks, scope);
-    host.connection = backend.connect(*plane, host.ranks, network_, std::nullopt);
+bool ClusterCalibration::measure_first_hosts(Backend& backend, const CalibrationRecord& record,
+                                             const std::vector<Collective>& collectives,
+                                             Nanoseconds budget,
+                                             const ThoroughCalibration& method) {
+  if (!obstacle(record).empty()) return true;
+  if (hosts_.names.size() > 1 && hosts_.ranks_each() > 1) {
+    const auto measured = measure_on(1, backend, collectives, budget, method);
+    if (!measured) return false;
+    of_first_host_ = *measured;
   }
-  RankGroupCalibrator inside(host, control_, backend, request_.seed, method, stop_requested);
-  const Nanoseconds each = budget / static_cast<double>(collectives.size());
-  for (const Collective collective : collectives) {
-    const Bytes largest = request_.largest / buffer_factor(collective, host.ranks);
-    if (inside.measure(collective, largest, each).stopped) return false;
-  }
-  of_first_host_ = cluster_measurements(host.calibrations, host.ranks);
-  control_.barrier();  // No rank closes the connection while another uses it.
+  // One collective gets all the time, so that it reaches the sizes that show the link's rate.
+  const Collective of_rate = std::ranges::contains(collectives, Collective::kAllGather)
+                                 ? Collective::kAllGather
+                                 : Collective::kAllReduce;
+  if (hosts_.names.size() <= 2 || !std::ranges::contains(collectives, of_rate)) return true;
+  const auto measured = measure_on(2, backend, {of_rate}, budget, method);
+  if (!measured) return false;
+  of_first_two_ = *measured;
+  // Smaller sizes alone would replace better estimates from all hosts.
+  std::erase_if(of_first_two_, [](const Measurement& one) { return !one.shows_rate(); });
   return true;
 }
 
-// The file of an earlier calibration must not pass for this one's. It has its backup by now.
+std::optional<std::vector<Measurement>> ClusterCalibration::measure_on(
+    std::size_t hosts, Backend& backend, const std::vector<Collective>& collectives,
+    Nanoseconds budget, const ThoroughCalibration& method) {
+  const std::vector<int> ranks(std::from_range,
+                               hosts_.ranks_by_host() | std::views::take(hosts) | std::views::join);
+  const std::string scope = control_.numbered("first hosts");
+  std::unique_ptr<ControlPlane> plane;
+  RankGroup group;
+  group.ranks = static_cast<int>(ranks.size());
+  group.grad_dtype = request_.grad_dtype;
+  if (std::ranges::contains(ranks, control_.rank())) {
+    plane = make_group_control_plane(control_, ranks, scope);
+    group.connection = backend.connect(*plane, group.ranks, network_, std::nullopt);
+  }
+  RankGroupCalibrator calibrator(group, control_, backend, request_.seed, method, stop_requested);
+  const Nanoseconds each = budget / static_cast<double>(collectives.size());
+  for (const Collective collective : collectives) {
+    const Bytes largest = request_.largest / buffer_factor(collective, group.ranks);
+    if (calibrator.measure(collective, largest, each).stopped) return std::nullopt;
+  }
+  control_.barrier();  // No rank closes the connection while another uses it.
+  return cluster_measurements(group.calibrations, group.ranks);
+}
+
+// The file of an earlier calibration must not pass for this one's.
 void ClusterCalibration::write(CalibrationRecord& record) const {
   CalibratedCluster cluster{.device = request_.device,
                             .hosts = static_cast<int>(hosts_.names.size()),
                             .ranks_each = hosts_.ranks_each().value_or(0),
                             .of_all = cluster_measurements(record.calibrations, control_.size()),
-                            .of_first_host = of_first_host_};
+                            .of_first_host = of_first_host_,
+                            .of_first_two = of_first_two_,
+                            .noise = back_to_back_noise(record)};
   record.cluster_text = obstacle(record);
   if (record.cluster_text.empty()) record.cluster_text = missing_rates(cluster);
   const std::filesystem::path file = cluster_file(request_.out);
+  back_up_with_timestamp({file});
   if (!record.cluster_text.empty()) {
     if (std::error_code missing; std::filesystem::is_regular_file(file, missing))
       std::filesystem::remove(file);

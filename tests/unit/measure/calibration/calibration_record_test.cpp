@@ -62,7 +62,9 @@ TEST(CalibrationRecord, SaysNullForWhatThereIsNot) {
 }
 
 TEST(CalibrationRecord, TextShowsBothFitsTheChoiceAndItsReason) {
-  const std::string text = calibration_text(sample());
+  EXPECT_THAT(calibration_text(sample()), HasSubstr("all_reduce  back_to_back       1.0 MiB"));
+  EXPECT_THAT(calibration_text(sample()), Not(HasSubstr("largest error")));
+  const std::string text = calibration_text(sample()) + fits_text(sample());
   for (const char* words :
        {"small, 4 ranks; link: reports 5 Gbit/s", "all_reduce  back_to_back", "largest error",
         "Segments", "8.0 KiB", "all_reduce back_to_back: segments (the line is off by up to",
@@ -76,7 +78,7 @@ TEST(CalibrationRecord, TextWithoutMeasurementsIsStillOne) {
   CalibrationRecord record;
   record.name = "nothing";
   EXPECT_THAT(calibration_text(record), HasSubstr("speed unknown"));
-  EXPECT_THAT(calibration_text(record), Not(HasSubstr("Segments")));
+  EXPECT_THAT(fits_text(record), Not(HasSubstr("Segments")));
 }
 
 TEST(CalibrationRecord, TheVerdictSaysUsableOrWhatToDo) {
@@ -91,7 +93,9 @@ TEST(CalibrationRecord, TheVerdictSaysUsableOrWhatToDo) {
   EXPECT_THAT(calibration_verdict(record), HasSubstr("up to 1.0 MiB of 1.0 GiB: raise --largest"));
   record.largest = 1 << 30;
   EXPECT_THAT(calibration_verdict(record), HasSubstr("raise --budget"));
+  EXPECT_EQ(back_to_back_noise(record), 0);
   for (CalibrationPoint& point : record.calibrations[0].points) point.high_ns *= 2;
+  EXPECT_NEAR(back_to_back_noise(record), 0.53, 1e-9);
   EXPECT_THAT(calibration_verdict(record), HasSubstr("quiet hosts"));
   for (Calibration& calibration : record.calibrations) calibration.collective = "all_gather";
   EXPECT_THAT(calibration_verdict(record), HasSubstr("not usable for plans"));
