@@ -70,7 +70,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--gpus-per-node", type=_count, metavar="N", help="GPUs in each node (default: the most that a run used)"
     )
-    parser.add_argument("--ranks", type=_count, metavar="N", help="the number of ranks of logs that list no devices")
+    parser.add_argument("--ranks", type=_count, metavar="N", help="the ranks of logs that do not list all devices")
     parser.add_argument(
         "--accelerator",
         metavar="ID",
@@ -107,8 +107,10 @@ def _read(options: argparse.Namespace, inputs: list[Path], left_out: list[Exclud
     if options.ranks and not options.gpus_per_node:
         raise BadInput("--ranks needs --gpus-per-node, which tells how many nodes that were")
     for table in found:
-        if options.ranks and not table.run.ranks:
-            table.run.ranks, table.run.host_count = options.ranks, -(-options.ranks // options.gpus_per_node)
+        if options.ranks and measured_cluster.lacks_ranks(table):
+            table.run.ranks, table.run.host_count = options.ranks, None
+        if options.gpus_per_node and table.run.ranks and not table.run.host_count:
+            table.run.host_count = -(-table.run.ranks // options.gpus_per_node)
     return found
 
 

@@ -126,6 +126,23 @@ def _times(found: Found) -> dict[int, float]:
     return {size: median(times) for size, times in by_kind[max(by_kind)].items()} if by_kind else {}
 
 
+def lacks_ranks(found: Found) -> bool:
+    """Whether the ranks are unknown, or fewer than those from which nccl-tests computed its bus bandwidth."""
+    run = found.run
+    if not run.ranks:
+        return True
+    if found.collective not in _TESTS:
+        return False
+    of_listed = (2 if found.collective == "all_reduce" else 1) * (run.ranks - 1) / run.ranks
+    # Both bandwidths have two decimals, so their quotient is the less exact the slower the run was.
+    return any(
+        timing.bus_factor > of_listed + 0.005 + 20 * timing.us / row.size
+        for row in run.rows[-1:]
+        for timing in row.timings.values()
+        if timing.bus_factor and row.size
+    )
+
+
 def _rejection_reason(found: Found) -> str:
     """Returns why a run is unusable regardless of the other runs, or "" if it is usable."""
     run = found.run
@@ -139,8 +156,12 @@ def _rejection_reason(found: Found) -> str:
         return problem.text
     if not _times(found):
         return f"it has no time on the GPU, neither {IN_PLACE} nor {OUT_OF_PLACE}"
-    if not run.ranks or not run.host_count:
+    if not run.ranks and not run.devices:
         return "it lists no devices; give --ranks and --gpus-per-node"
+    if lacks_ranks(found):
+        return "its list of devices may lack those of other processes; give --ranks and --gpus-per-node"
+    if not run.ranks or not run.host_count:
+        return f"it does not tell the hosts of its {run.ranks} ranks apart; give --gpus-per-node"
     if run.ranks == 1:
         return "one rank sends nothing"
     if len(run.groups) > 1:

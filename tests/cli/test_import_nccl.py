@@ -251,3 +251,54 @@ def test_a_fast_row_changes_neither_the_other_sizes_nor_the_rate(imported, fast)
     assert "is faster at" in err
     assert points_of(out)["all_reduce", 4] == pytest.approx(points_of(clean)["all_reduce", 4], rel=1e-3)
     assert re.findall(r"gbps: \d+", out) == re.findall(r"gbps: \d+", clean)
+
+
+def without_mpi(place):
+    """Returns a log of two hosts with two GPUs each, whose second process prints its devices at `place`."""
+    lines = log(sizes=SIZES).splitlines(keepends=True)
+    others = [line for line in lines if " on n02 " in line]
+    own = [line for line in lines if line not in others]
+    at = {"first": 0, "in the head": 1, "in the table": -4, "last": len(own), "never": 0}[place]
+    return "".join(own[:at] + others * (place != "never") + own[at:])
+
+
+@pytest.mark.parametrize("tests", [1, 3])
+@pytest.mark.parametrize("place", ["first", "in the head", "in the table", "last"])
+def test_the_devices_of_other_processes_count_wherever_they_stand(imported, place, tests):
+    code, text, notes = imported([without_mpi(place) * tests])
+    assert code == 0 and list(points_of(text)) == [("all_reduce", 4)] and "gpus_per_node: 2" in text, notes
+    assert f"{tests} run" in notes and "left out" not in notes
+
+
+def json_without_mpi():
+    results = [
+        {"size": size, "count": size // 4, "type": "float", "redop": "sum", "in_place": {"time": time_of(size)}}
+        for size in SIZES
+    ]
+    return json.dumps(
+        {
+            "version": 4,
+            "args": ["all_reduce_perf"],
+            "env": ["NCCL_COMM_ID=n01:1", "SLURM_NTASKS=2"],
+            "nccl_version": 23207,
+            "config": {"ngpus": 2, "devices": [{"hostname": "n01", "device": 0}]},
+            "results": results,
+            "out_of_bounds": {"count": 0},
+        }
+    )
+
+
+@pytest.mark.parametrize(
+    "text, flags",
+    [
+        (log(sizes=SIZES).replace("n02", "n01"), ["--gpus-per-node", 2]),
+        (json_without_mpi(), ["--gpus-per-node", 2]),
+        (without_mpi("never"), ["--ranks", 4, "--gpus-per-node", 2]),
+    ],
+    ids=["one name", "json", "one process"],
+)
+def test_a_log_that_hides_its_other_hosts_needs_the_flag_that_it_names(imported, text, flags):
+    code, _, error = imported([text])
+    assert code == 2 and f"give {' and '.join(flags[::2])}" in " ".join(error.split())
+    code, file, _ = imported([text], *flags)
+    assert code == 0 and list(points_of(file)) == [("all_reduce", 4)] and "gpus_per_node: 2" in file

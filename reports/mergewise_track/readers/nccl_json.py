@@ -10,7 +10,16 @@ from mergewise_report.secret_variables import without_secrets
 from msgspec import Struct
 
 from mergewise_track.cases import nonempty_fields
-from mergewise_track.readers.nccl_run import IN_PLACE, OUT_OF_PLACE, Device, NcclRun, Row, Timing, version_text
+from mergewise_track.readers.nccl_run import (
+    IN_PLACE,
+    OUT_OF_PLACE,
+    Device,
+    NcclRun,
+    Row,
+    Timing,
+    count_hosts,
+    version_text,
+)
 
 Number = float | Literal["nan"]
 # Maps the JSON's keys to the names in the text output.
@@ -23,6 +32,17 @@ _SETTINGS = {
     "unalign": "unalign",
 }
 _MODES = {"blocking_collectives": "blocking", "parallel_init": "parallel init", "per_iter_timing": "per-iteration"}
+# nccl-tests takes the first of these.
+_PROCESS_COUNTS = (
+    "NCCL_TESTS_COMM_NRANKS",
+    "SLURM_NTASKS",
+    "SLURM_NPROCS",
+    "PMI_SIZE",
+    "PMIX_SIZE",
+    "OMPI_COMM_WORLD_SIZE",
+    "MV2_COMM_WORLD_SIZE",
+    "WORLD_SIZE",
+)
 _BEGINNING = re.compile(r'\s*\{\s*"version"\s*:\s*\d+\s*,\s*"(start_time|args)"')
 _RCCL = re.compile(r'^[ \t]*(\[\s*)?\{[^{}]{0,1000}"inPlace"\s*:', re.MULTILINE)
 
@@ -48,6 +68,8 @@ class _Process(Struct):
     device_info: str = ""
     group: int = 0
     pid: int | None = None
+    device: int | None = None
+    device_hex: str = ""
 
 
 class _Setup(Struct):
@@ -103,17 +125,26 @@ def _row(line: _Line) -> Row:
     return row
 
 
+def _processes_without_mpi(entries: list[str]) -> int:
+    """Without MPI, the file lists only the process that wrote it. Returns 1 for any other launch."""
+    variables = dict(entry.partition("=")[::2] for entry in entries)
+    counts = [variables[name] for name in _PROCESS_COUNTS if variables.get(name, "").isdecimal()]
+    return int(counts[0]) if counts and "NCCL_COMM_ID" in variables else 1
+
+
 def run_of(raw: dict[str, object]) -> NcclRun:
     test = msgspec.convert(raw, _Test)
     config, setup = test.config, msgspec.convert(raw, _Configured).config
     per_process = setup.ngpus * setup.nthreads
     run = NcclRun(program=test.args[0] if test.args else "", ranks=len(setup.devices) * per_process or None)
     run.devices = [
-        Device(index * per_process, one.hostname, one.device_info, one.group, one.pid)
+        Device(index * per_process, one.hostname, one.device_info, one.group, one.pid, one.device, one.device_hex)
         for index, one in enumerate(setup.devices)
     ]
-    run.host_count, run.started = len(run.hosts) or None, str(test.start_time or "")
+    run.host_count, run.started = count_hosts(run.devices), str(test.start_time or "")
     run.legacy_title, run.legacy_devices, run.legacy_ranks = run.program, run.devices, run.ranks or 0
+    if (processes := _processes_without_mpi(test.env)) > len(setup.devices):
+        run.ranks, run.host_count = processes * per_process, None
     error = "; ".join(filter(None, map(str.strip, test.errors)))
     version = version_text(test.nccl_version) if isinstance(test.nccl_version, int) else test.nccl_version
     run.versions = nonempty_fields({"NCCL": version})

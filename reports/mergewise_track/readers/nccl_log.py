@@ -11,7 +11,7 @@ from enum import IntEnum
 
 from mergewise_track.cases import Fields
 from mergewise_track.older_builds import nccl_names
-from mergewise_track.readers import log_lines
+from mergewise_track.readers import log_lines, nccl_devices
 from mergewise_track.readers.nccl_run import IN_PLACE, OUT_OF_PLACE, Device, NcclRun, version_text
 from mergewise_track.readers.nccl_table import HEAD, Table
 
@@ -21,7 +21,7 @@ _MODE = re.compile(r"# (Blocking|Parallel Init|Per-Iteration)(?: Enabled| Report
 _VERSION = re.compile(r"# ([nr]ccl-tests) version (\S+)")
 _DEVICE = re.compile(
     r"Rank\s+(\d+)\s+(?:Group\s+(-?\d+)\s+)?(?:Pid\s+(\d+)\s+)?on\s+(\S+)\s+device\s+(\d+)"
-    r"(?:\s+\[[^]]*\])?(.*)"
+    r"(?:\s+\[([^]]*)\])?(.*)"
 )
 _FAILURE = re.compile(
     r"(?:\b[\w.-]{1,255}(?: pid \d+)?: )?Test (?:\w+ )?(?:failure|timeout \(\d+s\)) \S+:\d+.*"
@@ -64,17 +64,6 @@ def has_failure(text: str) -> bool:
     return ("Test " in text or "Invalid number" in text) and bool(_FAILURE.search(text))
 
 
-def _count_ranks(run: NcclRun, per_process: int) -> None:
-    if not run.devices:
-        return
-    run.ranks = -(-(1 + max(device.rank for device in run.devices)) // per_process) * per_process
-    run.host_count = len(run.hosts)
-    per_host = 1 + max(device.number or 0 for device in run.devices)
-    # A truncated list of devices may still show how the ranks were distributed over the hosts.
-    if len(run.devices) < run.ranks and per_host > 1 and all(one.rank % per_host == one.number for one in run.devices):
-        run.host_count = max(run.host_count, -(-run.ranks // per_host))
-
-
 def _add_value(fields: Fields, key: str, value: str) -> None:
     """Keeps all values of a key, because ranks write in any order and may differ."""
     fields[key] = " and ".join(sorted({value, *fields.get(key, value).split(" and ")}))
@@ -83,6 +72,8 @@ def _add_value(fields: Fields, key: str, value: str) -> None:
 class _Reader:
     def __init__(self, hosts: set[str]) -> None:
         self.runs: list[NcclRun] = []
+        self.strays: list[tuple[int, Device]] = []  # Devices outside a list, with their lines.
+        self._number = 0
         # A host name may begin with digits. Only the list of devices separates them from the digits of a preceding row.
         self._hosts = sorted(hosts, key=len, reverse=True)
         self._legacy_title: str | None = None
@@ -95,7 +86,7 @@ class _Reader:
         self._table: Table | None = None
         self._prefix = log_lines.prefix_like("")
         self._places = self._warning = self._launcher_error = ""
-        self._per_process, self._own_commands = 1, 0
+        self._own_commands = 0
         self._ranks: set[int] = set()
 
     def _reach(self, stage: _Stage, number: int) -> None:
@@ -121,7 +112,7 @@ class _Reader:
         if self._table:
             run.rows = self._table.rows
             run.legacy_place = OUT_OF_PLACE if self._table.places == [IN_PLACE] else None
-        _count_ranks(run, self._per_process)
+        run.last_line = self._number
         run.legacy_title, run.legacy_devices = self._legacy_title, list(self._legacy_devices)
         run.legacy_ranks = len(run.legacy_devices)
         if self._table:
@@ -186,7 +177,7 @@ class _Reader:
             self._run.program = found[1]
         elif found := _SETTINGS_LINE.search(line):
             self._reach(_Stage.SETTINGS, number)
-            self._per_process = max(1, int(found[1]) * int(found[2]))
+            self._run.ranks_per_process = max(1, int(found[1]) * int(found[2]))
             self._run.settings = {"nThread x nGpus": f"{found[1]} x {found[2]}", **dict(_SETTING.findall(line))}
         elif found := _MODE.search(line):
             self._run.settings[found[1].lower()] = found[2].strip() if found[1] == "Blocking" else "on"
@@ -194,16 +185,20 @@ class _Reader:
             device = Device(
                 int(found[1]),
                 found[4],
-                found[6].strip(),
+                found[7].strip(),
                 int(found[2] or 0),
                 int(found[3]) if found[3] else None,
                 int(found[5]),
+                found[6] or "",
             )
+            self._legacy_devices += [device] * bool(device.name)
+            if device.rank > 0 and self._stage not in (_Stage.SETTINGS, _Stage.DEVICES):
+                self.strays.append((number, device))
+                return True
             if self._stage != _Stage.DEVICES or device.rank in self._ranks:
                 self._reach(_Stage.DEVICES, number)
             self._ranks.add(device.rank)
             self._run.devices.append(device)
-            self._legacy_devices += [device] * bool(device.name)
         elif "algbw" in line and (found := HEAD.search(line)):
             self._reach(_Stage.TABLE, number)
             self._table, self._prefix = Table(found[1], self._places), log_lines.prefix_like(line[: found.start()])
@@ -232,6 +227,7 @@ class _Reader:
         return True
 
     def take(self, number: int, line: str) -> None:
+        self._number = number
         line = self._without_logs(line)
         if has_failure(line) and (failure := _FAILURE.search(line)):
             if self._stage == _Stage.NOTHING:
@@ -267,4 +263,5 @@ def runs_in(chunks: Iterable[str]) -> list[NcclRun]:
     for reader in readers.values():
         reader.end(_CUT_OFF)
         runs += reader.runs
+        nccl_devices.count_ranks(reader.runs, reader.strays)
     return sorted(runs, key=lambda run: run.line) or [NcclRun(death=_CUT_OFF)]

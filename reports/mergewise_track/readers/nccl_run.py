@@ -69,16 +69,19 @@ class Device(NamedTuple):
     group: int = 0
     pid: int | None = None
     number: int | None = None  # The device's index on its host.
+    bus: str = ""  # Its PCI address.
 
 
 @dataclass
 class NcclRun:
     line: int = 0  # Where it begins in its file.
+    last_line: int = 0
     program: str = ""  # The test's name, if the run prints it.
     started: str = ""  # Only the JSON has the time.
     commands: list[str] = field(default_factory=list)  # Earlier lines of the log that name a test.
     devices: list[Device] = field(default_factory=list)  # People shorten this list before they pass a log on.
     ranks: int | None = None  # Of all groups together.
+    ranks_per_process: int = 1
     host_count: int | None = None
     versions: Fields = field(default_factory=dict)
     settings: Fields = field(default_factory=dict)  # Of the test's command line.
@@ -109,6 +112,18 @@ class NcclRun:
         for device in self.devices:
             found[device.group].append(device)
         return list(found.values())
+
+
+def count_hosts(devices: list[Device]) -> int | None:
+    """Returns None if the names do not tell, as in containers that all have one name.
+
+    A task that sees only its own GPU calls it device 0, so that number may repeat on one host.
+    """
+    names = {device.host for device in devices if device.host}
+    numbered = [device for device in devices if device.number is not None]
+    has_numbers = any(device.number for device in numbered)
+    slots = [device.number if has_numbers else device.bus for device in numbered]
+    return None if len(names) == 1 and len(set(slots)) < len(slots) else len(names) or None
 
 
 def version_text(code: int) -> str:
