@@ -4,6 +4,7 @@
 #include "bench/cli/options/device_option.hpp"
 #include "bench/cli/options/rank_options.hpp"
 #include "bench/core/device_kind.hpp"
+#include "bench/core/text.hpp"
 #include "bench/distributed/launch/fingerprint.hpp"
 #include "bench/distributed/launch/launcher.hpp"
 #include "bench/loaders/data_directory.hpp"
@@ -44,6 +45,13 @@ ExitCode check_here(CheckArguments arguments) {
   check_device(device_kind(arguments.request.device));
   const RankIdentity identity = identity_of(arguments.rank);
   check_slurm_job(arguments.rank, identity, false);
+  if (const auto& cluster = arguments.request.cluster;
+      cluster && cluster->has_network && is_alone(identity)) {
+    throw InputError(
+        fmt::format("--cluster {} has a network, which needs two or more hosts: start the check "
+                    "with a launcher, such as srun",
+                    excerpt(cluster->name)));
+  }
   const NetworkOptions network = network_of(arguments.rank, NetworkOptions{}.timeout_ns,
                                             device_kind(arguments.request.device));
   note_unused_gpus(device_kind(arguments.request.device), identity);
@@ -66,7 +74,7 @@ ExitCode check_here(CheckArguments arguments) {
 void add_check_command(CLI::App& app, Action& action) {
   auto* command = app.add_subcommand(
       "check",
-      "Check a cluster for slow links and mismatched hosts; exits with 3 if it finds a problem");
+      "Check a cluster for slow or mismatched hosts and links; exits with 3 if it finds a problem");
   const auto arguments = std::make_shared<CheckArguments>();
   add_device_option(*command, arguments->request.device,
                     "With cuda, check the GPUs too and measure the links with NCCL");

@@ -38,12 +38,11 @@ trap 'signaled=yes; failed' TERM
 # --wait=0 lets rank 0 write its files after the other ranks have exited.
 launch() { srun -K --wait=0 --cpus-per-task=2 "$@" --rendezvous "file:$out" || failed; }
 
-# CLUSTER=FILE checks the nodes against that cluster file. The night is measured even if they deliver less.
+# The check names a slow node, and with CLUSTER=FILE also a network that is slower than that cluster file.
+# The night is measured even if it finds something, and then fails.
 checked=0
-if [ -n "${CLUSTER:-}" ]; then
-  srun -K --wait=0 --cpus-per-task=2 mergewise check --device "${DEVICE:-cuda}" --cluster "$CLUSTER" \
-    --rendezvous "file:$out" || checked=$?
-fi
+srun -K --wait=0 --cpus-per-task=2 mergewise check --device "${DEVICE:-cuda}" ${CLUSTER:+--cluster "$CLUSTER"} \
+  --rendezvous "file:$out" || checked=$?
 # The first night makes the plans that all nights measure. DEVICE=cpu measures TCP, and needs a CONFIG for CPUs.
 if [ ! -e reference/result.json ]; then
   launch mergewise run "${CONFIG:-cluster}" --device "${DEVICE:-cuda}" --resume -o reference-unfinished

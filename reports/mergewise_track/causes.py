@@ -56,7 +56,6 @@ class Cause:
     @property
     def sentences(self) -> list[str]:
         found = self.changes
-        found += [f"No change found in: {', '.join(self.unchanged)}."] * bool(self.unchanged)
         if self.varying:
             found.append(f"These vary, but do not separate the slow runs from the fast: {', '.join(self.varying)}.")
         unknown = self.not_recorded

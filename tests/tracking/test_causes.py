@@ -103,7 +103,7 @@ def test_pinned_costs_are_not_called_measured(mergewise):
         lambda noise: recorded(noise, calibrated=False),
         lambda noise: recorded(noise, exposed=15, calibrated=False),
     )
-    assert "pinned costs (which were not measured)" in mergewise(*words).out
+    assert "pinned costs (which were not measured)" in mergewise(*words, "--format", "json").out
 
 
 @pytest.mark.parametrize(

@@ -243,7 +243,7 @@ def test_the_next_night_with_the_same_job_id_resumes_only_what_can_be_finished(c
     script("tools/mergewise", "touch history.html")
     script(
         "tools/srun",
-        f"""[ "$4" != env ] || exit 0
+        f"""[ "$5" = run ] || exit 0
         echo '{{"complete": {complete}}}' >>out/7/result.json
         exit {code}""",
     )
@@ -251,6 +251,15 @@ def test_the_next_night_with_the_same_job_id_resumes_only_what_can_be_finished(c
         assert run("slurm-cluster.sh", SLURM_JOB_ID="7").returncode == (3 if code else 0)
     runs = {file.parent.name: len(file.read_text().splitlines()) for file in Path("out").glob("*/result.json")}
     assert runs == ({"7": 3} if resumes else {"7": 1, "7.1": 1, "7.2": 1})
+
+
+def test_a_night_whose_check_names_a_host_is_measured_and_fails():
+    script("reference/result.json", "")
+    script("tools/mergewise", "touch history.html")
+    script("tools/srun", 'echo "$5 $6" >>started; [ "$5" != check ] || { echo "Fix: n2 is slow"; exit 3; }')
+    done = run("slurm-cluster.sh", SLURM_JOB_ID="7")
+    assert done.returncode == 3 and "Fix: n2 is slow" in done.stdout
+    assert Path("started").read_text().split("\n")[::2] == ["check --device", "run reference/result.json"]
 
 
 @pytest.mark.slow

@@ -39,8 +39,8 @@ std::vector<AdapterRate> adapter_rates(const std::vector<LinkRate>& links, const
   return rates;
 }
 
-std::vector<Finding> adapter_findings(std::vector<Finding> findings, const GpuEndpoints& endpoints,
-                                      const std::vector<Finding>& known) {
+std::vector<Finding> adapter_findings(std::vector<Finding> findings,
+                                      const GpuEndpoints& endpoints) {
   for (Finding& finding : findings) {
     if (finding.hosts.empty()) finding.text += " between the adapters";
     for (std::string& end : finding.hosts) end = endpoints.host_of.at(end);
@@ -49,6 +49,11 @@ std::vector<Finding> adapter_findings(std::vector<Finding> findings, const GpuEn
     finding.remedy =
         "look at that adapter's cable, its switch port and its PCIe link, or leave the host out";
   }
+  return findings;
+}
+
+std::vector<Finding> without_repeats(std::vector<Finding> findings,
+                                     const std::vector<Finding>& known) {
   std::erase_if(findings, [&](const Finding& finding) {
     return finding.must_fix && std::ranges::any_of(known, [&](const Finding& other) {
              const auto is_among_own = [&](const std::string& host) {

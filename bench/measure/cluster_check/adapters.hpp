@@ -24,10 +24,12 @@ struct AdapterRate {
 [[nodiscard]] std::vector<AdapterRate> adapter_rates(const std::vector<LinkRate>& links,
                                                      const HostList& ends);
 
-/// Converts the findings of that survey to findings about hosts. It leaves out those that repeat
-/// one of `known`, which the hosts' first ranks have given.
+/// Converts the findings of that survey to findings about hosts.
 [[nodiscard]] std::vector<Finding> adapter_findings(std::vector<Finding> findings,
-                                                    const GpuEndpoints& endpoints,
-                                                    const std::vector<Finding>& known);
+                                                    const GpuEndpoints& endpoints);
+
+/// Leaves out the problems of hosts that a problem in `known` has blamed already.
+[[nodiscard]] std::vector<Finding> without_repeats(std::vector<Finding> findings,
+                                                   const std::vector<Finding>& known);
 
 }  // namespace mergewise

@@ -9,6 +9,7 @@
 #include "bench/measure/cluster_check/network_checks.hpp"
 #include "bench/measure/cluster_check/rank_facts.hpp"
 #include "bench/measure/cluster_check/rdma_ports.hpp"
+#include "bench/measure/cluster_check/slow_hosts.hpp"
 #include "bench/result/json_values.hpp"
 #include "bench/result/untimed.hpp"
 #include "bench/result/utc_now.hpp"
@@ -28,8 +29,10 @@ constexpr Bytes kLargestTransfer = Bytes{64} << 20;
 constexpr Bytes kLargestUntimedTransfer = Bytes{16} << 10;
 // The rest of the time is kept for the GPUs inside the hosts.
 constexpr double kPartBetweenHosts = 0.7;
-// The repetitions of tests against a cluster file leave the rest to the surveys.
+// The repetitions of slow collectives leave the rest to the tests of a file and to the surveys.
 constexpr double kPartForRepetitions = 0.5;
+// A survey finishes its round, so it ends earlier than the budget.
+constexpr double kPartUntilLastRound = 0.85;
 
 // Every rank contributes 1, so the sum must equal the number of ranks.
 void check_sum(Device& device, Communicator& all) {
@@ -93,9 +96,8 @@ void compare_hosts(CheckRecord& record) {
 }
 
 // Emulated GPUs only show that the tests work.
-void compare_with_cluster(CheckRecord& record, ControlPlane& control, Backend& backend,
-                          const NetworkOptions& network, const CheckSettings& settings,
-                          Stamp begin) {
+void measure_bandwidths(CheckRecord& record, ControlPlane& control, Backend& backend,
+                        const NetworkOptions& network, const CheckSettings& settings, Stamp begin) {
   const auto run = [&](std::vector<BusTest> tests) {
     for (BusTest& test : tests) {
       if (record.untimed)
@@ -109,10 +111,28 @@ void compare_with_cluster(CheckRecord& record, ControlPlane& control, Backend& b
         static_cast<double>(now() - begin) < kPartForRepetitions * settings.budget_ns;
     return from_rank0(control, int{is_early && !record.untimed && !settings.stop_requested()}) != 0;
   };
-  record.cluster = settings.cluster.value().name;
-  record.bandwidths =
-      measure_bandwidths(*settings.cluster, record.hosts, {.run = run, .has_time = has_time});
-  if (record.untimed) record.bandwidths.clear();
+  // NCCL reaches the rate of several adapters only with a large buffer. A test takes about five
+  // timings, and a rate limit lets a burst pass, so a timing must not be short.
+  const BusTester tester{
+      .run = run,
+      .has_time = has_time,
+      .largest = is_gpu(record.device) ? Bytes{1} << 30 : kLargestTransfer,
+      .timing_ns = std::clamp(from_rank0(control, settings.budget_ns) / 100, 30e6, 300e6)};
+  record.pairs = compare_pairs(record.hosts, tester);
+  if (settings.cluster) {
+    record.cluster = settings.cluster->name;
+    record.against_file = compare_with_file(*settings.cluster, record.hosts, record.pairs, tester);
+  }
+  if (record.untimed) record.pairs = record.against_file = {};
+}
+
+// The surveys have named a very slow host already, with its direction.
+void add_bandwidth_findings(CheckRecord& record, const std::optional<Cluster>& cluster) {
+  const std::vector<Finding> of_pairs =
+      slow_host_findings(record.pairs, record.hosts, record.adapters);
+  add_findings(record, without_repeats(of_pairs, record.findings));
+  if (cluster)
+    add_findings(record, file_findings(record.against_file, *cluster, record.hosts, of_pairs));
 }
 
 // Measures the links between the hosts, then each rank's way to another host, and then the links
@@ -120,7 +140,8 @@ void compare_with_cluster(CheckRecord& record, ControlPlane& control, Backend& b
 void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
                 const NetworkOptions& network, const CheckSettings& settings, Stamp begin) {
   const auto survey = [&](const HostList& ends, const std::vector<Round>& rounds, double part) {
-    const Nanoseconds left = settings.budget_ns - static_cast<double>(now() - begin);
+    const Nanoseconds left =
+        (kPartUntilLastRound * settings.budget_ns) - static_cast<double>(now() - begin);
     return survey_links(control, backend, network, ends, rounds,
                         {record.untimed ? kLargestUntimedTransfer : kLargestTransfer,
                          std::max(part * left, 1.0), settings.stop_requested});
@@ -145,7 +166,8 @@ void survey_all(CheckRecord& record, ControlPlane& control, Backend& backend,
   record.adapters = of_adapters.empty() ? adapter_rates(between.links, hosts)
                                         : adapter_rates(adapters.links, endpoints.gpus);
   add_findings(record, between.findings);
-  add_findings(record, adapter_findings(adapters.findings, endpoints, between.findings));
+  add_findings(record,
+               without_repeats(adapter_findings(adapters.findings, endpoints), between.findings));
   add_findings(record, gpu_pair_notes(gpus.findings, endpoints));
 }
 
@@ -183,11 +205,9 @@ std::optional<CheckRecord> check_hosts(ControlPlane& control, Backend& backend,
     NetworkOptions tried = network;
     tried.connectivity_checked = true;
     connect_all(record, control, backend, tried);
-    if (settings.cluster) compare_with_cluster(record, control, backend, tried, settings, begin);
+    measure_bandwidths(record, control, backend, tried, settings, begin);
     survey_all(record, control, backend, network, settings, begin);
-    if (settings.cluster)
-      add_findings(record, bandwidth_findings(record.bandwidths, *settings.cluster, record.hosts,
-                                              record.adapters));
+    add_bandwidth_findings(record, settings.cluster);
     const auto transports = gather_transports(control, backend);
     for (std::size_t rank = 0; rank < transports.size(); ++rank) {
       record.ranks[rank]["environment"].update(transports[rank].at("environment"));
@@ -214,15 +234,19 @@ nlohmann::json to_json(const CheckRecord& record) {
   for (const AdapterRate& rate : record.adapters)
     adapters.push_back({{"rank", rate.rank}, {"peer", rate.peer}, {"gbps", rate.gbps}});
   nlohmann::json bandwidths = nlohmann::json::array();
-  for (const Bandwidth& row : record.bandwidths) {
+  const auto add_row = [&](const Bandwidth& row, bool has_file_rate) {
     std::vector<std::string> hosts;
     for (const std::size_t host : row.test.hosts) hosts.push_back(record.hosts.names[host]);
-    bandwidths.push_back({{"hosts", hosts},
-                          {"collective", name_of(row.test.collective)},
-                          {"bytes", row.test.bytes},
-                          {"bus_gb_per_s", row.gb_per_s},
-                          {"expected_gb_per_s", or_null(row.expected_gb_per_s)}});
-  }
+    bandwidths.push_back(
+        {{"hosts", hosts},
+         {"collective", name_of(row.test.collective)},
+         {"bytes", row.best.bytes},
+         {"bus_gb_per_s", row.best.gb_per_s},
+         {"expected_gb_per_s", has_file_rate ? nlohmann::json(row.expected_gb_per_s) : nullptr}});
+  };
+  for (const Bandwidth& row : record.pairs) add_row(row, false);
+  for (const Bandwidth& row : record.against_file)
+    add_row(row, row.basis != Bandwidth::Basis::kNone);
   return {{"adapters", std::move(adapters)},
           {"bandwidths", std::move(bandwidths)},
           {"cluster", text_or_null(record.cluster)},

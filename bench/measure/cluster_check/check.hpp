@@ -3,6 +3,7 @@
 // benchmarking. docs/clusters.md describes the checks.
 #pragma once
 
+#include "bench/measure/cluster_check/adapters.hpp"
 #include "bench/measure/cluster_check/expected_rates.hpp"
 #include "bench/measure/cluster_check/host_list.hpp"
 #include "bench/result/host_records.hpp"
@@ -29,8 +30,9 @@ struct CheckRecord {
   std::size_t gpu_pairs_tested = 0;
   std::vector<AdapterRate> adapters;     ///< from every rank to another host; empty likewise
   std::size_t adapter_pairs_tested = 0;  ///< 0 if each host has one rank, whose link is its host's
+  std::vector<Bandwidth> pairs;          ///< of hosts, compared with each other; empty likewise
   std::string cluster;                   ///< the name of the file that the hosts were compared with
-  std::vector<Bandwidth> bandwidths;     ///< of that comparison; empty likewise
+  std::vector<Bandwidth> against_file;   ///< of that comparison; empty likewise
   bool has_checked_sum = false;          ///< A GPU with a virtual clock computes none.
   std::optional<std::string> untimed;    ///< why the times are meaningless
   std::vector<Finding> findings;         ///< Problems come before notes.

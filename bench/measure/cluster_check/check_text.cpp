@@ -23,6 +23,8 @@ namespace {
 
 using nlohmann::json;
 
+constexpr std::size_t kMaxOfOneKind = 16;
+
 std::string dash_if_empty(const std::string& text) { return text.empty() ? "-" : text; }
 
 std::string count_text(std::size_t count, const char* noun) {
@@ -150,41 +152,53 @@ std::string adapters_line(const CheckRecord& record) {
   return fmt::format("{}, at a median (and minimum) of {} Gbit/s.\n", text, rates_text(gbps));
 }
 
-std::vector<std::string> bandwidth_row(std::string label, const Bandwidth& row) {
-  const auto& expected = row.expected_gb_per_s;
-  return {std::move(label), human_bytes(row.test.bytes), gbps_text(row.gb_per_s),
-          expected ? gbps_text(*expected) : "-",
-          expected ? fmt::format("{:.0f} %", std::floor(100 * row.gb_per_s / *expected)) : "-"};
+std::string basis_text(const Bandwidth& row, const CheckRecord& record) {
+  if (row.basis == Bandwidth::Basis::kBestPair) return "the best pair";
+  return excerpt(record.cluster) + (row.basis == Bandwidth::Basis::kEstimated ? ", estimated" : "");
 }
 
-// Of many pairs, it has only the median and those that fail.
+std::vector<std::string> bandwidth_row(const std::string& ranks, const Bandwidth& row,
+                                       const CheckRecord& record) {
+  const bool is_compared = row.basis != Bandwidth::Basis::kNone;
+  return {ranks,
+          name_of(row.test.collective),
+          is_compared ? basis_text(row, record) : "-",
+          human_bytes(row.best.bytes),
+          gbps_text(row.best.gb_per_s),
+          is_compared ? gbps_text(row.expected_gb_per_s) : "-",
+          is_compared ? fmt::format("{:.0f} %", row.whole_percent()) : "-"};
+}
+
+// Of many pairs, it has only the median and the slowest that fail.
 std::string bandwidths_table(const CheckRecord& record) {
-  constexpr std::size_t kMaxPairs = 8;
-  std::map<Bandwidth::Scope, std::vector<Bandwidth>> by_scope;
-  for (const Bandwidth& row : record.bandwidths) by_scope[row.scope].push_back(row);
-  if (by_scope.empty()) return "";
+  constexpr std::size_t kMaxPairs = 12;
+  const auto rate = [](const Bandwidth& row) { return row.best.gb_per_s; };
   std::vector<std::vector<std::string>> rows;
-  if (const auto& inside = by_scope[Bandwidth::Scope::kInsideHost]; !inside.empty())
-    rows.push_back(bandwidth_row("inside the slowest host, all-reduce",
-                                 std::ranges::min(inside, {}, &Bandwidth::gb_per_s)));
-  std::vector<Bandwidth>& pairs = by_scope[Bandwidth::Scope::kPair];
+  std::vector<Bandwidth> pairs = record.pairs;
   if (pairs.size() > kMaxPairs) {
-    std::ranges::stable_sort(pairs, {}, &Bandwidth::gb_per_s);
-    rows.push_back(bandwidth_row(fmt::format("median of {} pairs, all-gather", pairs.size()),
-                                 pairs[pairs.size() / 2]));
+    std::ranges::stable_sort(pairs, {}, rate);
+    rows.push_back(bandwidth_row(fmt::format("median of {} pairs", pairs.size()),
+                                 pairs[pairs.size() / 2], record));
+    pairs.resize(kMaxPairs);
     std::erase_if(pairs, [](const Bandwidth& row) { return !row.fails(); });
   }
   for (const Bandwidth& row : pairs) {
-    rows.push_back(
-        bandwidth_row(fmt::format("{} and {}, all-gather", record.hosts.names[row.test.hosts[0]],
-                                  record.hosts.names[row.test.hosts[1]]),
-                      row));
+    rows.push_back(bandwidth_row(fmt::format("{} and {}", record.hosts.names[row.test.hosts[0]],
+                                             record.hosts.names[row.test.hosts[1]]),
+                                 row, record));
   }
-  for (const Bandwidth& row : by_scope[Bandwidth::Scope::kAllRanks])
-    rows.push_back(
-        bandwidth_row(fmt::format("all {} ranks, all-reduce", record.ranks.size()), row));
+  for (const auto& [scope, ranks] :
+       {std::pair{Bandwidth::Scope::kInsideHost, "inside the slowest host"},
+        {Bandwidth::Scope::kBestPair, "the best pair"},
+        {Bandwidth::Scope::kAllRanks, "all"}}) {
+    auto own = record.against_file |
+               std::views::filter([scope](const Bandwidth& row) { return row.scope == scope; });
+    if (!own.empty()) rows.push_back(bandwidth_row(ranks, std::ranges::min(own, {}, rate), record));
+  }
+  if (rows.empty()) return "";
   return "\nBus bandwidth in GB/s, as nccl-tests prints it\n" +
-         format_table({"ranks", "size", "measured", excerpt(record.cluster), "share"}, rows);
+         format_table({"ranks", "collective", "against", "size", "measured", "expected", "share"},
+                      rows, 3);
 }
 
 std::string links_text(const CheckRecord& record) {
@@ -227,12 +241,18 @@ std::string findings_text(const CheckRecord& record, const std::vector<Finding>&
   std::string text = "\n" + links_text(record) + bandwidths_table(record) + "\n";
   std::size_t problems = 0;
   bool slow = false;
+  std::map<std::string, std::size_t> of_kind;
   for (const Finding& finding : record.findings) {
-    if (!std::ranges::contains(shown, finding.text, &Finding::text))
+    const bool has_room = ++of_kind[finding.kind] <= kMaxOfOneKind;
+    if (has_room && !std::ranges::contains(shown, finding.text, &Finding::text))
       text += finding_lines({finding});
     if (finding.must_fix) ++problems;
     slow = slow || finding.kind == kBelowLineRate || finding.kind == kSocketTransport ||
            finding.kind == kNoGpuDirect;
+  }
+  for (const auto& [kind, count] : of_kind) {
+    if (count > kMaxOfOneKind)
+      text += fmt::format("--json has all {} findings of the kind {}.\n", count, kind);
   }
   if (problems == 0 && slow)
     return text +

@@ -1,226 +1,149 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/measure/cluster_check/expected_rates.hpp"
 
-#include "bench/core/median.hpp"
 #include "bench/core/text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cmath>
-#include <map>
+#include <optional>
 #include <ranges>
 
 namespace mergewise {
 namespace {
 
+using Basis = Bandwidth::Basis;
 using Scope = Bandwidth::Scope;
+using Point = std::pair<Bytes, Nanoseconds>;
 
-// docs/validation.md has the false alarms and the missed losses of these limits. Healthy clusters
-// deliver 71 to 98 % of their line rate, and a link at half its rate under 50 %.
-constexpr double kShareOfMeasured = 0.9;
-constexpr double kShareOfStated = 0.65;
 constexpr Bytes kLargestBuffer = Bytes{1} << 30;
-constexpr std::size_t kMaxBlamed = 8;
+// A collective of the file may take as long as this many of the tester's timings.
+constexpr double kLongestOfFile = 2.5;
 
-// A rate limit lets a burst pass, and a launch takes time, so a timing must not be short.
-void set_repetitions(BusTest& test, Nanoseconds expected_ns) {
-  constexpr Nanoseconds kLongEnough = 300e6;
-  constexpr double kMost = 50;
-  test.repetitions = static_cast<int>(std::clamp(std::ceil(kLongEnough / expected_ns), 1.0, kMost));
+double rate_at(const Measurement& measured, const Point& point) {
+  return bus_gb_per_s(measured.collective, measured.ranks, measured.buffer_of(point.first),
+                      point.second);
 }
 
-// Expects the rate of the largest size that takes at most a second.
-Bandwidth as_measured(Scope scope, const Measurement& measured) {
-  const Bytes parts = buffer_factor(measured.collective, measured.ranks);
-  auto chosen = measured.cost.points.front();
-  for (const auto& point : measured.cost.points) {
-    if (point.second <= 1e9 && point.first * parts <= kLargestBuffer) chosen = point;
+// A burst inflates the smaller sizes more, so only the largest counts.
+double top_rate(const Measurement& measured) {
+  return rate_at(measured, measured.cost.points.back());
+}
+
+// Repeats the largest size that is quick enough, but at least one that shows the link's rate.
+Bandwidth repetition_of(const Measurement& measured, Scope scope, std::vector<std::size_t> hosts,
+                        const BusTester& tester) {
+  Point chosen = measured.cost.points.front();
+  for (const Point& point : measured.cost.points) {
+    const bool is_quick = point.second <= kLongestOfFile * tester.timing_ns &&
+                          measured.buffer_of(point.first) <= kLargestBuffer;
+    if (is_quick || measured.buffer_of(chosen.first) < kLeastBufferForRate) chosen = point;
   }
-  Bandwidth row{
-      .scope = scope,
-      .test = {.hosts = {}, .collective = measured.collective, .bytes = chosen.first * parts},
-      .needed_share = kShareOfMeasured,
-      .is_expected_as_measured = true};
-  row.expected_gb_per_s =
-      bus_gb_per_s(measured.collective, measured.ranks, row.test.bytes, chosen.second);
-  set_repetitions(row.test, chosen.second);
-  return row;
+  return {.scope = scope,
+          .test = {.hosts = std::move(hosts),
+                   .collective = measured.collective,
+                   .bytes = measured.buffer_of(chosen.first),
+                   .longest_ns = std::max(2 * chosen.second, tester.timing_ns),
+                   .timing_ns = tester.timing_ns},
+          .basis = Basis::kMeasured,
+          .expected_gb_per_s = rate_at(measured, chosen),
+          .needed_share = measured.shows_rate() ? kShareOfEqualTest : kShareOfOtherRate};
 }
 
-// Takes the smallest power of two that needs a tenth of a second.
-Bandwidth at_rate(Scope scope, Collective collective, int ranks, double gb_per_s) {
-  Bandwidth row{.scope = scope, .test = {.hosts = {}, .collective = collective, .bytes = 1024}};
-  const auto time = [&] { return bus_gb_per_s(collective, ranks, row.test.bytes, 1) / gb_per_s; };
-  while (time() < 100e6 && row.test.bytes < kLargestBuffer) row.test.bytes *= 2;
-  set_repetitions(row.test, time());
-  return row;
+// CPUs may be far slower than the link of GPUs that the file names, so only a measurement counts.
+Bandwidth test_inside(std::size_t host, const Cluster& cluster, const BusTester& tester) {
+  if (const auto* measured = cluster.measurement(Collective::kAllReduce, cluster.gpus_per_node))
+    return repetition_of(*measured, Scope::kInsideHost, {host}, tester);
+  return {.scope = Scope::kInsideHost, .test = tester.test(Collective::kAllReduce, {host})};
 }
 
-// An all-gather is a ring through every adapter. An all-reduce on two hosts may be a tree, which
-// hides a slow link.
-Bandwidth test_of_pairs(const Cluster& cluster) {
-  for (const int ranks : measured_ranks_of(cluster)) {
-    const Measurement* const measured = cluster.measurement(Collective::kAllGather, ranks);
-    if (measured != nullptr && ranks > cluster.gpus_per_node)
-      return as_measured(Scope::kPair, *measured);
+// A ring through all ranks crosses the links inside the hosts too.
+double stated_rate(const Cluster& cluster) {
+  if (cluster.published()) return line_gbps_of(cluster) / 8;
+  return 1 / std::max(cluster.network.beta_ns_per_byte,
+                      cluster.node ? cluster.node->beta_ns_per_byte : 0);
+}
+
+// The file's first two hosts probably share a switch, so only the best pair faces their rate.
+Bandwidth test_of_best_pair(Bandwidth pair, const Cluster& cluster, const BusTester& tester) {
+  for (const Collective collective : {Collective::kAllGather, Collective::kAllReduce}) {
+    const Measurement* const of_two = cluster.measurement(collective, 2 * cluster.gpus_per_node);
+    if (of_two != nullptr && of_two->shows_rate())
+      return repetition_of(*of_two, Scope::kBestPair, pair.test.hosts, tester);
   }
-  const double stated =
-      cluster.published() ? line_gbps_of(cluster) / 8 : 1 / cluster.network.beta_ns_per_byte;
-  Bandwidth row = at_rate(Scope::kPair, Collective::kAllGather, 2 * cluster.gpus_per_node, stated);
-  row.expected_gb_per_s = stated;
-  row.needed_share = kShareOfStated;
-  return row;
+  const auto expect = [&](Basis basis, double gb_per_s, double share) {
+    pair.basis = basis;
+    pair.expected_gb_per_s = gb_per_s;
+    pair.needed_share = share;
+  };
+  pair.scope = Scope::kBestPair;
+  auto between_hosts = cluster.measurements | std::views::filter([&](const Measurement& one) {
+                         return one.ranks > cluster.gpus_per_node;
+                       });
+  // The `network` of a short file is as inflated as its smaller sizes.
+  if (!between_hosts.empty() && std::ranges::none_of(between_hosts, &Measurement::shows_rate)) {
+    const auto longest = std::ranges::max_element(between_hosts, {}, &Measurement::largest_buffer);
+    expect(Basis::kMeasured, top_rate(*longest), kShareOfOtherRate);
+    return pair;
+  }
+  expect(Basis::kStated, stated_rate(cluster), kShareOfOtherRate);
+  for (const Measurement& measured : between_hosts) {
+    const bool is_ring = measured.collective == Collective::kAllGather && measured.shows_rate();
+    const bool demands_more =
+        kShareOfEqualTest * top_rate(measured) > pair.needed_share * pair.expected_gb_per_s;
+    if (is_ring && demands_more) expect(Basis::kMeasured, top_rate(measured), kShareOfEqualTest);
+  }
+  return pair;
 }
 
-// CPUs may be far slower than the link of GPUs that the file names, so the size is a modest one.
-Bandwidth test_inside_hosts(const Cluster& cluster) {
-  constexpr Bytes kModestBuffer = Bytes{64} << 20;
-  if (const Measurement* measured =
-          cluster.measurement(Collective::kAllReduce, cluster.gpus_per_node))
-    return as_measured(Scope::kInsideHost, *measured);
-  return {.scope = Scope::kInsideHost, .test = {.hosts = {}, .bytes = kModestBuffer}};
-}
-
-Bandwidth test_of_all_ranks(const Cluster& cluster, const HostList& hosts,
-                            const BusTest& of_pairs) {
-  const auto ranks = static_cast<int>(hosts.of_rank.size());
-  Bandwidth row{.scope = Scope::kAllRanks, .test = of_pairs};
-  row.test.collective = Collective::kAllReduce;
-  row.test.hosts.assign_range(std::views::iota(std::size_t{0}, hosts.names.size()));
-  const bool has_cost = !cluster.published() || cluster.all_reduce.contains(ranks) ||
-                        cluster.measurement(Collective::kAllReduce, ranks) != nullptr;
-  if (!has_cost) return row;
-  const Nanoseconds time = costs_of(cluster, ranks).all_reduce.value().planning()(row.test.bytes);
-  row.expected_gb_per_s =
-      bus_gb_per_s(Collective::kAllReduce, ranks, row.test.bytes, std::max(time, 1.0));
-  return row;
-}
-
-Bandwidth on_hosts(Bandwidth row, std::vector<std::size_t> hosts) {
-  row.test.hosts = std::move(hosts);
-  return row;
-}
-
-void add_round(std::vector<Bandwidth>& rows, const std::vector<Bandwidth>& round,
-               const BusTester& tester) {
-  const std::vector<BusTest> tests(std::from_range,
-                                   round | std::views::transform(&Bandwidth::test));
-  for (const auto [row, rate] : std::views::zip(round, tester.run(tests)))
-    rows.emplace_back(row).gb_per_s = rate;
-}
-
-void repeat_failures(std::span<Bandwidth> rows, const BusTester& tester) {
+// A test that has no rate yet runs in any case.
+void run_until_it_passes(Bandwidth& row, const BusTester& tester) {
   constexpr int kRepeats = 2;
-  for (int repeat = 0; repeat < kRepeats; ++repeat) {
-    for (Bandwidth& row : rows) {
-      if (row.fails() && tester.has_time())
-        row.gb_per_s = std::max(row.gb_per_s, tester.run({row.test}).at(0));
-    }
-  }
+  if (row.best.gb_per_s == 0) tester.measure(row);
+  for (int repeat = 0; repeat < kRepeats && row.fails() && tester.has_time(); ++repeat)
+    tester.measure(row);
 }
 
-struct PairsOfHost {
-  std::vector<const Bandwidth*> failed;
-  std::size_t passed = 0;
-
-  [[nodiscard]] bool is_at_fault() const { return passed == 0 && failed.size() > 1; }
-};
-
-std::map<std::size_t, PairsOfHost> pairs_by_host(const std::vector<Bandwidth>& rows) {
-  std::map<std::size_t, PairsOfHost> pairs;
-  for (const Bandwidth& row : rows) {
-    if (row.scope != Scope::kPair) continue;
-    for (const std::size_t host : row.test.hosts) {
-      if (row.fails()) pairs[host].failed.push_back(&row);
-      pairs[host].passed += row.fails() ? 0 : 1;
-    }
+// Large clusters vary too much from run to run for the limit of equal tests.
+Bandwidth measure_all_ranks(const Cluster& cluster, const HostList& hosts,
+                            const BusTester& tester) {
+  const auto ranks = static_cast<int>(hosts.of_rank.size());
+  const std::vector<std::size_t> all(std::from_range, std::views::iota(0UZ, hosts.names.size()));
+  Bandwidth row{.scope = Scope::kAllRanks, .test = tester.test(Collective::kAllReduce, all)};
+  if (const Measurement* measured = cluster.measurement(Collective::kAllReduce, ranks)) {
+    row = repetition_of(*measured, Scope::kAllRanks, all, tester);
+    row.needed_share = measured->shows_rate() ? kShareOfOtherRate : 0;
   }
-  return pairs;
+  run_until_it_passes(row, tester);
+  const bool has_cost = !cluster.published() || cluster.all_reduce.contains(ranks);
+  if (row.basis != Basis::kNone || !has_cost) return row;
+  const Nanoseconds time = costs_of(cluster, ranks).all_reduce.value().planning()(row.best.bytes);
+  row.basis = Basis::kEstimated;
+  row.expected_gb_per_s =
+      bus_gb_per_s(Collective::kAllReduce, ranks, row.best.bytes, std::max(time, 1.0));
+  return row;
 }
 
-// A healthy host between two slow ones fails with both. A host that has passed tells them apart.
-void test_suspects(std::vector<Bandwidth>& rows, const Bandwidth& pair, const BusTester& tester) {
-  std::vector<std::size_t> suspects;
-  std::optional<std::size_t> healthy;
-  for (const auto& [host, pairs] : pairs_by_host(rows)) {
-    if (pairs.is_at_fault()) suspects.push_back(host);
-    if (pairs.passed > 0) healthy = host;
-  }
-  if (suspects.size() < 2 || !healthy) return;
-  for (const std::size_t host : suspects) {
-    if (tester.has_time()) add_round(rows, {on_hosts(pair, {host, *healthy})}, tester);
-  }
-}
-
-std::string shortfall(const Bandwidth& row, const Cluster& cluster) {
-  const double expected = row.expected_gb_per_s.value();
-  return fmt::format("{:.0f} % of the {} GB/s that {} {}, and {:.0f} % are needed",
-                     std::floor(100 * row.gb_per_s / expected), gbps_text(expected),
-                     excerpt(cluster.name), row.is_expected_as_measured ? "measured" : "states",
-                     100 * row.needed_share);
-}
-
-// A slow peer lowers only one of a rank's rates, so its best one counts.
-std::string slowest_adapter(std::size_t host, const HostList& hosts,
-                            const std::vector<AdapterRate>& adapters) {
-  std::map<int, double> best;
-  for (const AdapterRate& rate : adapters) best[rate.rank] = std::max(best[rate.rank], rate.gbps);
-  std::vector<int> own = hosts.ranks_by_host()[host];
-  std::erase_if(own, [&](int rank) { return !best.contains(rank); });
-  if (own.size() < 2) return "";
-  const int slowest = std::ranges::min(own, {}, [&](int rank) { return best.at(rank); });
-  return fmt::format(
-      ". Its slowest adapter is that of rank {} ({} against {} Gbit/s)", slowest,
-      gbps_text(best.at(slowest)),
-      gbps_text(median(std::vector<double>(std::from_range, best | std::views::values))));
-}
-
-const Bandwidth& best_of(const std::vector<const Bandwidth*>& rows) {
-  return *std::ranges::max(rows, {}, &Bandwidth::gb_per_s);
-}
-
-Finding to_fix(std::vector<std::string> hosts, std::string text, const char* remedy) {
-  return {.kind = kBelowCluster,
-          .must_fix = true,
-          .hosts = std::move(hosts),
-          .text = std::move(text),
-          .remedy = remedy};
-}
-
-std::vector<Finding> pair_findings(const std::vector<Bandwidth>& rows, const Cluster& cluster,
-                                   const HostList& hosts,
-                                   const std::vector<AdapterRate>& adapters) {
-  const std::map<std::size_t, PairsOfHost> by_host = pairs_by_host(rows);
-  std::vector<const Bandwidth*> failed;
-  for (const Bandwidth& row : rows) {
-    if (row.scope == Scope::kPair && row.fails()) failed.push_back(&row);
-  }
-  if (failed.empty()) return {};
-  if (std::ranges::none_of(by_host | std::views::values, &PairsOfHost::passed)) {
-    return {to_fix(hosts.names,
-                   "the network reaches at most " + shortfall(best_of(failed), cluster),
-                   "look at the interface or transport in use, at the switches and at other "
-                   "traffic, or correct the file")};
-  }
-  std::vector<Finding> findings;
-  for (const auto& [host, pairs] : by_host) {
-    if (!pairs.is_at_fault()) continue;
-    findings.push_back(to_fix(
-        {hosts.names[host]},
-        fmt::format("{} reaches {}{}", hosts.names[host], shortfall(best_of(pairs.failed), cluster),
-                    slowest_adapter(host, hosts, adapters)),
-        "look at its cable, its switch port and its PCIe link, or leave the host out"));
-    std::erase_if(
-        failed, [&](const Bandwidth* row) { return std::ranges::contains(row->test.hosts, host); });
-  }
-  for (const Bandwidth* row : failed) {
-    const std::vector names{hosts.names[row->test.hosts[0]], hosts.names[row->test.hosts[1]]};
-    findings.push_back(
-        to_fix(names, fmt::format("{} reach {}", join_names(names), shortfall(*row, cluster)),
-               "look at the cables and switches between them, or leave one of the two out"));
-  }
-  return findings;
+Finding finding_of(const Bandwidth& row, const Cluster& cluster, const HostList& hosts) {
+  const std::string shortfall =
+      fmt::format("{:.0f} % of the {} GB/s that {} {}, and {:.0f} % are needed",
+                  row.whole_percent(), gbps_text(row.expected_gb_per_s), excerpt(cluster.name),
+                  row.basis == Basis::kMeasured ? "measured" : "states", 100 * row.needed_share);
+  Finding finding{
+      .kind = "below_cluster",
+      .hosts = hosts.names,
+      .text = (row.scope == Scope::kAllRanks ? "the network's all-reduce of all ranks reaches "
+                                             : "the network reaches at most ") +
+              shortfall,
+      .remedy =
+          "look at the interface or transport in use, at the switches and at "
+          "other traffic, or correct the file"};
+  if (row.scope != Scope::kInsideHost) return finding;
+  finding.hosts = {hosts.names[row.test.hosts[0]]};
+  finding.text = fmt::format("the ranks inside {} reach {}", finding.hosts[0], shortfall);
+  finding.remedy =
+      "look at the links between its GPUs and at what else runs there, or leave the host out";
+  return finding;
 }
 
 }  // namespace
@@ -245,45 +168,33 @@ std::string cluster_mismatch(const Cluster& cluster, const HostList& hosts) {
   return "";
 }
 
-std::vector<Bandwidth> measure_bandwidths(const Cluster& cluster, const HostList& hosts,
-                                          const BusTester& tester) {
+std::vector<Bandwidth> compare_with_file(const Cluster& cluster, const HostList& hosts,
+                                         const std::vector<Bandwidth>& pairs,
+                                         const BusTester& tester) {
   std::vector<Bandwidth> rows;
   if (cluster.gpus_per_node > 1) {
-    std::vector<Bandwidth> round;
     for (std::size_t host = 0; host < hosts.names.size(); ++host)
-      round.push_back(on_hosts(test_inside_hosts(cluster), {host}));
-    add_round(rows, round, tester);
+      rows.push_back(test_inside(host, cluster, tester));
+    tester.measure(rows);
   }
-  if (hosts.names.size() == 1) {
-    repeat_failures(rows, tester);
-    return rows;
+  if (!pairs.empty()) {
+    const auto rate = [](const Bandwidth& pair) { return pair.best.gb_per_s; };
+    rows.push_back(test_of_best_pair(std::ranges::max(pairs, {}, rate), cluster, tester));
   }
-  const Bandwidth pair = test_of_pairs(cluster);
-  for (const Round& neighbours : neighbour_pairs(hosts.of_rank)) {
-    std::vector<Bandwidth> round;
-    for (const auto& [a, b] : neighbours) round.push_back(on_hosts(pair, {a, b}));
-    add_round(rows, round, tester);
-  }
-  repeat_failures(rows, tester);
-  test_suspects(rows, pair, tester);
-  add_round(rows, {test_of_all_ranks(cluster, hosts, pair.test)}, tester);
+  for (Bandwidth& row : rows) run_until_it_passes(row, tester);
+  const bool has_reduced_all = !pairs.empty() && hosts.names.size() == 2 &&
+                               rows.back().test.collective == Collective::kAllReduce;
+  if (!pairs.empty() && !has_reduced_all) rows.push_back(measure_all_ranks(cluster, hosts, tester));
   return rows;
 }
 
-std::vector<Finding> bandwidth_findings(const std::vector<Bandwidth>& bandwidths,
-                                        const Cluster& cluster, const HostList& hosts,
-                                        const std::vector<AdapterRate>& adapters) {
-  std::vector<Finding> findings = pair_findings(bandwidths, cluster, hosts, adapters);
-  for (const Bandwidth& row : bandwidths) {
-    if (row.scope != Scope::kInsideHost || !row.fails()) continue;
-    const std::string& host = hosts.names[row.test.hosts[0]];
-    findings.push_back(to_fix(
-        {host}, fmt::format("the ranks inside {} reach {}", host, shortfall(row, cluster)),
-        "look at the links between its GPUs and at what else runs there, or leave the host out"));
-  }
-  if (const std::size_t all = findings.size(); all > kMaxBlamed) {
-    findings.resize(kMaxBlamed);
-    findings.back().text += fmt::format(", and {} more hosts or pairs fail too", all - kMaxBlamed);
+std::vector<Finding> file_findings(const std::vector<Bandwidth>& rows, const Cluster& cluster,
+                                   const HostList& hosts, const std::vector<Finding>& known) {
+  std::vector<Finding> findings;
+  for (const Bandwidth& row : rows) {
+    const bool is_explained = row.scope == Scope::kAllRanks &&
+                              (!findings.empty() || std::ranges::any_of(known, &Finding::must_fix));
+    if (row.fails() && !is_explained) findings.push_back(finding_of(row, cluster, hosts));
   }
   if (hosts.names.size() == 1 && cluster.has_network) {
     findings.push_back(

@@ -41,7 +41,7 @@ def test_every_pair_of_hosts_is_connected_by_nccl_and_no_rate_is_shown(machine):
     assert all(rank["library"].startswith("NCCL") for rank in record["ranks"])
     assert record["links"] == [] and "emulated GPUs" in record["untimed"]
     assert {finding["kind"] for finding in record["findings"]} <= {"shared_processors", "one_processor"}
-    # Only the probes of pairs gather.
+    # Only the tests of pairs gather.
     assert all(any("ncclAllGather" in name for _, name in machine.calls(rank)) for rank in range(3))
 
 
