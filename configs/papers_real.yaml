@@ -21,9 +21,10 @@ min_latency: 500us
 compressors: [none, {topk: {density: 0.01}}]
 # Every user of DDP can tune its bucket size, so the papers are also measured against that, and against our own buckets.
 strategies: [ddp, wfbp, single, tuned, robust, mg_wfbp, omgs, mergecomp]
+# MergeComp stops at two buckets, as its authors' code does. Our extension allows eight, and predicts its candidates.
 strategies_by_compressor:
   none: [ddp, wfbp, single, tuned, robust, mg_wfbp]
-  topk: [ddp, wfbp, single, tuned, robust, omgs, mergecomp]
+  topk: [ddp, wfbp, single, tuned, robust, omgs, mergecomp, {mergecomp: {max_groups: 8, search: model}}]
 search: replay    # `tuned` times its candidate plans as a user would, and MergeComp as its paper does.
 
 compute: {mode: gemm}

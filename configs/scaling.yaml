@@ -15,10 +15,12 @@ workloads:
 ranks: [1, 4, 16, 64]
 link: {clusters: [ethernet_1g, ethernet_2_5g, ethernet_10g]}
 
-compressors: [none, {topk: {density: 0.001}}]
+# bf16 takes one line of PyTorch, and is the cheapest alternative to any paper.
+compressors: [none, bf16, {topk: {density: 0.001}}]
 strategies: [wfbp, single, ddp, tuned, mg_wfbp, omgs, mergecomp]
 strategies_by_compressor:
   none: [wfbp, single, ddp, tuned, mg_wfbp]
+  bf16: [ddp]
   topk: [wfbp, single, ddp, tuned, omgs, mergecomp]
 search: model    # MergeComp and `tuned` predict their candidate plans, since timing them in every job would take too long.
 

@@ -171,7 +171,18 @@ std::vector<OptionSpec> Mergecomp::do_options() const {
                       "than this fraction",
            .default_value = 0.05,
            .maximum = 1,
-           .choices = {}}};
+           .choices = {}},
+          {.name = kSearch,
+           .kind = OptionKind::kWord,
+           .summary = "model predicts the candidate plans, even if the config's search is replay",
+           .default_value = std::string("config"),
+           .choices = {"config", "model"}}};
+}
+
+Options Mergecomp::do_recorded(const Options& given) const {
+  Options shown = resolve(options(), given);
+  if (!do_predicts_candidates(given)) shown.erase(kSearch);
+  return shown;
 }
 
 MergePlan Mergecomp::do_plan(const Task& task) const {

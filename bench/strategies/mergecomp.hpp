@@ -9,6 +9,9 @@
 
 namespace mergewise {
 
+/// The name of MergeComp's option, which a case records only if it is `model`.
+inline constexpr const char* kSearch = "search";
+
 /// Follows Wang, Wu and Ng, arXiv 2103.15195. It reads no cost model, and gets all times from the
 /// evaluator, which predicts or measures them. The authors' code has `max_groups: 2`, and the
 /// search for more buckets is ours. With noise, each pass times O(log tensors) plans per boundary.
@@ -21,6 +24,10 @@ class Mergecomp final : public Strategy {
   }
   [[nodiscard]] std::vector<OptionSpec> do_options() const override;
   [[nodiscard]] bool do_searches() const override { return true; }
+  [[nodiscard]] bool do_predicts_candidates(const Options& given) const override {
+    return resolve(options(), given).is_word(kSearch, "model");
+  }
+  [[nodiscard]] Options do_recorded(const Options& given) const override;
   [[nodiscard]] MergePlan do_plan(const Task& task) const override;
 };
 

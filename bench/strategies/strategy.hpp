@@ -83,6 +83,10 @@ class Strategy {
   }
   /// Returns whether the strategy times candidate plans, so that search() uses its evaluator.
   [[nodiscard]] bool searches() const { return do_searches(); }
+  /// Returns whether it does so with these options, in a run with `search: replay`.
+  [[nodiscard]] bool times_candidates(const Options& given) const {
+    return searches() && !do_predicts_candidates(given);
+  }
 
   /// Returns the collectives that the plans for these options use. Throws UnsupportedError if the
   /// model compresses gradients and the strategy cannot. It may throw InputError for invalid
@@ -135,6 +139,9 @@ class Strategy {
   }
   [[nodiscard]] virtual std::vector<Collective> do_optional_collectives() const { return {}; }
   [[nodiscard]] virtual bool do_searches() const { return false; }
+  [[nodiscard]] virtual bool do_predicts_candidates(const Options& /*given*/) const {
+    return false;
+  }
   /// Returns whether the strategy splits each all-reduce into a reduce-scatter and an all-gather of
   /// uncompressed gradients. `given` may lack the defaults. If this is true, the results of
   /// do_collectives() and do_within_optimal() do not apply.

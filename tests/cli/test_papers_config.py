@@ -62,7 +62,7 @@ def test_the_page_and_the_markdown_have_one_table_of_steps_and_hidden_shares(pro
         assert step == pytest.approx(case["summary"]["median_ns"] / 1e6, abs=0.051)
         assert hidden == pytest.approx(100 * row["hidden"], abs=0.51)
     text = page_of(tmp_path / "result.json")
-    first_table = re.search(r"(?s)<table.*?</table>", (tmp_path / "result.html").read_text())[0]
+    first_table = re.search(r'(?s)<table class="matrix.*?</table>', (tmp_path / "result.html").read_text())[0]
     assert first_table.count('class="beside"') == 10 and first_table.count(">skipped<") == 2
     assert "chosen by their predicted step times" in text and "timing candidate" not in text
 

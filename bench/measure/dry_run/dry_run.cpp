@@ -123,7 +123,7 @@ Nanoseconds searches_time(const RunConfig& config, const PlannedSet& set) {
   for (const PlannedStrategy& own : set.strategies) {
     if (!own.given_options) continue;
     const auto strategy = make_strategy(own.strategy);
-    if (!strategy->searches()) continue;
+    if (!strategy->times_candidates(*own.given_options)) continue;
     CandidateList candidates(model,
                              config.compute.mode == ComputeMode::kGemm ? kRealNoise : kTimerNoise);
     static_cast<void>(strategy->search(model, *own.given_options, candidates));

@@ -54,7 +54,7 @@ Nanoseconds expected_set_time(const RunSettings& settings, const CaseSet& set,
   if (config.search != SearchMode::kReplay) return time;
   const Nanoseconds candidate = last_backward_time(config, passes_ns, step);
   for (const ChoiceConfig& choice : set.strategies) {
-    if (!make_strategy(choice.id)->searches()) continue;
+    if (!make_strategy(choice.id)->times_candidates(choice.options)) continue;
     // A search for two buckets times about 14 candidates.
     const std::vector candidates(choice.id == "tuned" ? 3 : 14, candidate);
     time += search_time(candidate, candidates, config.iterations.block);

@@ -118,7 +118,7 @@ Bytes largest_bucket(const RunSettings& settings, const CaseSet& set) {
     const auto strategy = make_strategy(choice.id);
     // A timed search compares its candidates with a single bucket.
     const bool times_candidates =
-        strategy->searches() && settings.config.search == SearchMode::kReplay;
+        strategy->times_candidates(choice.options) && settings.config.search == SearchMode::kReplay;
     if (times_candidates || largest == total) return total;
     if (!strategy->replay_obstacle(choice.options, &model).empty()) continue;
     try {

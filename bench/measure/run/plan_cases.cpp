@@ -72,7 +72,7 @@ void add_strategy(PlannedSet& set, const ChoiceConfig& choice, StreamModels& mod
     // without it then sends only its buckets.
     const bool is_reduced = !refusal(set.asked, planners, strategy->optional_collectives()).empty();
     own.planned =
-        planners.search && strategy->searches()
+        planners.search && strategy->times_candidates(choice.options)
             ? evaluate_plan(planners.search(*strategy, model, own), recorded, model, optima)
             : (is_reduced ? plan_case_for_export : plan_case)(choice.id, choice.options, model,
                                                               optima);

@@ -38,8 +38,9 @@ EvaluatorSettings search_settings(const Testbed& testbed, const CaseSet& set,
   settings.schedule.block = config.iterations.block;
   settings.schedule.block_limit_ns = config.deadline_ns / 4;
   if (budget.limited()) {
-    const auto searches = std::ranges::count_if(
-        set.strategies, [](const auto& choice) { return make_strategy(choice.id)->searches(); });
+    const auto searches = std::ranges::count_if(set.strategies, [](const auto& choice) {
+      return make_strategy(choice.id)->times_candidates(choice.options);
+    });
     settings.schedule.finish_by =
         now() + static_cast<Stamp>(kSearchShare * budget.share()) / searches;
   }
