@@ -70,7 +70,7 @@ std::optional<double> RatioTerms::ratio() const {
 RatioTerms ratio_terms(Profile profile, bool of_compressed) {
   if (!of_compressed) set_compressor(profile, "none", {});
   // A single bucket is sent after the last layer.
-  profile.queueing_ns = 0;
+  const Nanoseconds queueing_ns = std::exchange(profile.queueing_ns, 0);
   const TimeModel model = TimeModel(profile).when_idle();
   const std::size_t count = model.tensor_count();
   const auto& cost =
@@ -78,9 +78,11 @@ RatioTerms ratio_terms(Profile profile, bool of_compressed) {
   RatioTerms terms{.all_reduce_ns = model.transfer(0, count),
                    .backward_ns = model.ready(count - 1),
                    .shortest_backward_ns = kLeastTensorNs * static_cast<double>(count)};
-  if (cost)
+  if (cost) {
     terms.latency_ns =
         (profile.has_idle_costs ? cost->idle() : cost->planning())(1) + profile.bucket_latency_ns;
+    terms.overlapped_latency_ns = cost->planning()(1) + profile.bucket_latency_ns + queueing_ns;
+  }
   const Bytes measured = profile.all_reduce_measured_bytes;
   terms.is_extrapolated = model.wire().dense() && measured > 0 && measured < model.bytes(0, count);
   return terms;

@@ -17,8 +17,9 @@ struct RatioTerms {
   Nanoseconds backward_ns = 0;
   /// A shorter backward pass would be paced by the host, and not by the layer times.
   Nanoseconds shortest_backward_ns = 0;
-  Nanoseconds latency_ns = 0;    ///< of the collective that sends the counted message
-  bool is_extrapolated = false;  ///< Only smaller all-reduces were measured.
+  Nanoseconds latency_ns = 0;             ///< of the collective that sends the counted message
+  Nanoseconds overlapped_latency_ns = 0;  ///< the same while layers run
+  bool is_extrapolated = false;           ///< Only smaller all-reduces were measured.
 
   /// Returns nothing unless both times are positive.
   [[nodiscard]] std::optional<double> ratio() const;

@@ -20,6 +20,7 @@ bool has_fitted_link(const CaseRecord& record) {
 
 std::optional<Nanoseconds> fitted_latency(const CaseRecord& record) {
   if (!has_fitted_link(record)) return std::nullopt;
+  if (record.set.overlapped_latency_ns) return record.set.overlapped_latency_ns;
   if (record.timed.link) return record.timed.link->a_us * 1e3;
   return record.set.collective_latency_ns;
 }

@@ -14,7 +14,8 @@ namespace mergewise {
 
 using Profiles = std::map<std::string, Profile>;
 
-/// Returns the latency with any wait, or nothing for a job that is simulated or has no ratio.
+/// Returns the latency that a bucket pays beside the layers, with any wait. A job that is simulated
+/// or has no ratio gives nothing.
 [[nodiscard]] std::optional<Nanoseconds> fitted_latency(const CaseRecord& record);
 
 /// Returns the rate in Gbit/s with any waits, for the same jobs. On a real link, that is the rate

@@ -45,7 +45,21 @@ json rival_change_json(const RivalChange& row) {
           {"bound_jobs", row.bound_jobs},
           {"mean", step_change_json(row.mean)},
           {"range", change_range_json(row.range)},
+          {"rival_mean", step_change_json(row.rival_mean)},
+          {"rival_range", change_range_json(row.rival_range)},
           {"distrusted", row.is_distrusted}};
+}
+
+json answer_json(const Answer& answer) {
+  json settings = json::array();
+  for (const JobSetting& setting : answer.settings) {
+    settings.push_back({{"baseline", setting.baseline},
+                        {"best", or_null(setting.best)},
+                        {"bucket_cap_mb", setting.bucket_cap_mb},
+                        {"change", step_change_json(setting.change)},
+                        {"advised", setting.is_advised}});
+  }
+  return {{"sentences", answer.sentences}, {"settings", std::move(settings)}};
 }
 
 json estimate_json(const Estimate& estimate) {
@@ -264,6 +278,7 @@ json to_json(const StrategyVerdict& verdict) {
            {"rankings", json::array()},
            {"scores", json::array()},
            {"headlines", json::array()}};
+  if (!verdict.answer.sentences.empty()) out["answer"] = answer_json(verdict.answer);
   if (!verdict.conditions.empty()) out["conditions"] = verdict.conditions;
   for (const CaseRow& row : verdict.rows) {
     out["rows"].push_back(case_row_json(row));

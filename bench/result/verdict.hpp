@@ -94,7 +94,7 @@ struct JobRanking {
   /// The cases whose step this machine has set, and not their named network. Their true step is
   /// shorter, so any of them may be the fastest. Only one that beats all other cases has a row.
   std::vector<std::size_t> machine_bound{};
-  /// The case that a table names as the fastest: DDP's default if it leads, or else the first row.
+  /// The case that a table names as the fastest: DDP's default in a tie, or else the first row.
   /// Without rows, it is the best of `machine_bound`.
   std::optional<std::size_t> leader{};
 
@@ -179,7 +179,26 @@ struct RivalChange {
   std::size_t bound_jobs = 0;  ///< those with a machine-bound step, which the next two leave out
   std::optional<StepChange> mean{};  ///< the geometric mean
   std::optional<ChangeRange> range{};
+  /// The same two for the rival's step against that strategy's, which a table shows by its name.
+  std::optional<StepChange> rival_mean{};
+  std::optional<ChangeRange> rival_range{};
   bool is_distrusted = false;  ///< The mean rests on a time that is not trusted.
+};
+
+/// The best single bucket size of DDP in one job, without compression.
+struct JobSetting {
+  std::size_t baseline = 0;             ///< DDP's default
+  std::optional<std::size_t> best{};    ///< nothing if no other size was compared
+  std::vector<double> bucket_cap_mb{};  ///< its size; launches may have tuned different ones
+  std::optional<StepChange> change{};   ///< against the baseline
+  bool is_advised = false;              ///< That change is a gain, and both times are trusted.
+};
+
+/// What a result of several jobs says first.
+struct Answer {
+  std::vector<std::string> sentences{};  ///< at most three
+  /// It leaves out the jobs with a ratio, and all but the most ranks on each network.
+  std::vector<JobSetting> settings{};
 };
 
 struct StrategyVerdict {
@@ -193,6 +212,8 @@ struct StrategyVerdict {
   std::vector<Scores> scores{};
   std::vector<Headline> headlines{};       ///< That without compression comes first.
   std::vector<ClusterRanking> clusters{};  ///< only if a config was predicted on described hardware
+  Answer
+      answer{};  ///< It is empty for one job, and beside `clusters`, which conclude for themselves.
 
   /// Sentences that every output shows with the figures: from which ranks a network is extended,
   /// and to which speed of the machine the steps are corrected.

@@ -122,13 +122,14 @@ std::string legend_block(const std::set<Term>& terms, const FootnoteNumbers& foo
 }
 
 std::string verdict_block(const ScreenVerdict& verdict) {
-  if (verdict.entries.empty()) return "";
+  if (verdict.entries.empty() && verdict.answer.empty()) return "";
   std::size_t width = 0;
   for (const VerdictEntry& entry : verdict.entries) {
     if (entry.subject.size() <= kWidestSubject) width = std::max(width, entry.subject.size());
   }
   std::string text = fit_to_terminal(
       verdict.baseline.empty() ? "Verdict:\n" : "Verdict, against " + verdict.baseline + ":\n");
+  for (const std::string& sentence : verdict.answer) text += hanging("  ", sentence);
   for (const VerdictEntry& entry : verdict.entries) {
     const bool is_long = entry.subject.size() > width;
     if (is_long) text += fit_to_terminal("  " + entry.subject + "\n");

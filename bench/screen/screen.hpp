@@ -29,6 +29,7 @@ struct VerdictEntry {
 struct ScreenVerdict {
   std::string baseline{};  ///< what all its changes are against, or ""
   std::vector<VerdictEntry> entries{};
+  std::vector<std::string> answer{};  ///< the sentences on several jobs, which precede the entries
   FootnoteNumbers footnotes{};  ///< The marks of its findings follow these, and so must the tables.
 };
 
@@ -60,6 +61,7 @@ enum class Warning {
   kOtherCompressorCosts,
   kModeledCompressorCosts,
   kScaledCosts,
+  kNoisyNetwork,
   kMispredicted,
   kUncertainPlans,
   kSearchGaveUp,

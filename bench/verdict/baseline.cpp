@@ -5,6 +5,7 @@
 #include "bench/result/comparisons.hpp"
 #include "bench/result/trust.hpp"
 #include "bench/strategies/ddp.hpp"
+#include "bench/strategies/size_search.hpp"
 
 namespace mergewise {
 
@@ -24,6 +25,12 @@ bool is_default_ddp(const CaseChoice& choice) {
   const bool names_find_unused =
       choice.named_options.value_or(choice.options).is_word(kFindUnused, "true");
   return choice.strategy == kDdpBaseline && !names_find_unused && has_default_caps(choice.options);
+}
+
+bool extends_published_rule(const CaseChoice& choice) {
+  if (choice.strategy == "mg_wfbp") return choice.options.is_word("min_elements", kTuned);
+  return choice.strategy == "mergecomp" && choice.options.contains("max_groups") &&
+         choice.options.values().at("max_groups") > OptionValue(std::int64_t{2});
 }
 
 std::size_t named_case(std::span<const CaseRecord> cases, const std::vector<std::size_t>& of_plan) {

@@ -15,6 +15,10 @@ namespace mergewise {
 
 [[nodiscard]] bool is_default_ddp(const CaseChoice& choice);
 
+/// Returns whether the options go beyond the authors' code, which has a fixed minimum size in
+/// MG-WFBP, and two buckets in MergeComp.
+[[nodiscard]] bool extends_published_rule(const CaseChoice& choice);
+
 /// Returns the case whose name and time stand for several timed cases of one plan, in the verdict
 /// and in the advice. It is DDP's default, or else `robust`, or else typical_case().
 [[nodiscard]] std::size_t named_case(std::span<const CaseRecord> cases,

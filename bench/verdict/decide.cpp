@@ -2,11 +2,13 @@
 #include "bench/verdict/decide.hpp"
 
 #include "bench/loaders/planning.hpp"
+#include "bench/verdict/answer.hpp"
 #include "bench/verdict/change_range.hpp"
 #include "bench/verdict/cluster_rankings.hpp"
 #include "bench/verdict/cluster_text.hpp"
 #include "bench/verdict/extension_text.hpp"
 #include "bench/verdict/job_rankings.hpp"
+#include "bench/verdict/job_settings.hpp"
 #include "bench/verdict/rows.hpp"
 #include "bench/verdict/scores.hpp"
 #include "bench/verdict/speed_text.hpp"
@@ -202,7 +204,8 @@ std::vector<std::string> ranked_compressors(const std::vector<JobRanking>& ranki
 StrategyVerdict decide_verdict(const StepEvidence& evidence) {
   StrategyVerdict verdict{
       .basis = evidence.basis(), .launches = evidence.launches(), .rows = rows_of(evidence)};
-  verdict.conditions = extension_sentences(evidence.cases());
+  verdict.conditions = noisy_network_sentences(evidence.cases());
+  verdict.conditions.append_range(extension_sentences(evidence.cases()));
   if (std::string speed = correction_text(evidence); !speed.empty())
     verdict.conditions.push_back(std::move(speed));
   verdict.rankings = rank_jobs(evidence, verdict.rows);
@@ -229,6 +232,10 @@ StrategyVerdict decide_verdict(const StepEvidence& evidence) {
   for (ClusterRanking& ranking : verdict.clusters)
     add_sentences(ranking, evidence.cases(), verdict);
   for (Headline& headline : verdict.headlines) add_leading_groups(headline, evidence, verdict);
+  if (verdict.has_several_jobs() && verdict.clusters.empty()) {
+    verdict.answer = {.sentences = answer_sentences(evidence, verdict),
+                      .settings = job_settings(evidence.cases(), verdict)};
+  }
   return verdict;
 }
 

@@ -50,4 +50,20 @@ std::vector<std::string> extension_sentences(std::span<const CaseRecord> cases) 
   return sentences;
 }
 
+std::vector<std::string> noisy_network_sentences(std::span<const CaseRecord> cases) {
+  std::map<std::string, double> noise_of;
+  for (const CaseRecord& record : cases) {
+    if (record.job.network_noise > 0) noise_of[record.job.cluster] = record.job.network_noise;
+  }
+  std::vector<std::string> sentences;
+  for (const auto& [cluster, noise] : noise_of) {
+    sentences.push_back(
+        fmt::format("The times of {} varied by {:.0f} % in its calibration, and no interval here "
+                    "includes that: "
+                    "calibrate again, on quiet hosts and with a larger --budget.",
+                    excerpt(cluster), 100 * noise));
+  }
+  return sentences;
+}
+
 }  // namespace mergewise

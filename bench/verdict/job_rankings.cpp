@@ -124,14 +124,15 @@ void drop_beaten_bound(const StepEvidence& evidence, JobRanking& ranking) {
   ranking.bound_change.reset();
 }
 
-// Nobody should leave DDP's default for a gain that is not measurable.
+// Nobody should leave DDP's default for a tie. Under much noise even the slowest case leads.
 std::optional<std::size_t> leader_of(const JobRanking& ranking) {
   if (ranking.rows.empty()) {
     if (ranking.machine_bound.empty()) return std::nullopt;
     return ranking.machine_bound.front();
   }
   const bool keeps_baseline = ranking.standing < Standing::kTooFewSamples && ranking.baseline &&
-                              ranking.row_of(*ranking.baseline)->leads;
+                              ranking.row_of(*ranking.baseline)->leads &&
+                              !ranking.row_of(*ranking.baseline)->noisy;
   return keeps_baseline ? ranking.baseline : ranking.rows.front().index;
 }
 

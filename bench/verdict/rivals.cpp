@@ -24,6 +24,7 @@ RivalChange change_against(const StepEvidence& evidence, const StrategyVerdict& 
   CaseList owns;
   CaseList rivals;
   std::vector<std::pair<std::size_t, StepChange>> changes;
+  std::vector<std::pair<std::size_t, StepChange>> of_rival;
   for (const auto& [own, rival] : pairs) {
     const StepChange change = change_in_job(evidence, verdict, own, rival);
     if (change.ordering == Ordering::kFaster) ++row.faster_jobs;
@@ -32,6 +33,7 @@ RivalChange change_against(const StepEvidence& evidence, const StrategyVerdict& 
     owns.push_back(own);
     rivals.push_back(rival);
     changes.emplace_back(own, change);
+    of_rival.emplace_back(rival, change_in_job(evidence, verdict, rival, own));
     row.is_distrusted = row.is_distrusted || !verdict.rows[own].distrust.empty() ||
                         !verdict.rows[rival].distrust.empty();
   }
@@ -39,13 +41,16 @@ RivalChange change_against(const StepEvidence& evidence, const StrategyVerdict& 
   if (changes.empty()) return row;
   row.mean = changes.size() == 1 ? changes.front().second : evidence.mean_change(owns, rivals);
   row.range = range_of_changes(changes);
+  row.rival_mean =
+      changes.size() == 1 ? of_rival.front().second : evidence.mean_change(rivals, owns);
+  row.rival_range = range_of_changes(of_rival);
   return row;
 }
 
 std::string rivals_title(const CaseRecord& own, const std::string& label, bool names_compressor) {
   const std::string& compressor = own.set.compressor;
   const std::string with = compressor == "none" ? " without compression" : " with " + compressor;
-  return fmt::format("The step of {}{} against each rival; a negative change is a gain:", label,
+  return fmt::format("The step of each strategy against {}{}; a negative change is faster:", label,
                      names_compressor ? with : "");
 }
 
@@ -98,21 +103,21 @@ std::vector<RivalsTable> rivals_tables(std::span<const CaseRecord> cases,
   std::vector<RivalsTable> tables;
   for (const RivalChange& row : verdict.rivals) {
     RivalsTable table{.title = rivals_title(cases[row.own], verdict.versus, compresses),
-                      .header = {"rival"}};
+                      .header = {"strategy"}};
     RivalsTable::Line line{.cells = {case_name(cases[row.rival], verdict.rows[row.rival])},
                            .is_distrusted = row.is_distrusted};
     const auto add = [&](const char* heading, std::string cell) {
       table.header.emplace_back(heading);
       line.cells.push_back(std::move(cell));
     };
-    add(has_jobs ? "mean" : "change", row.mean ? change_text(row.mean->value) : "-");
-    const std::optional<Interval> ends = row.mean ? row.mean->interval : std::nullopt;
+    add(has_jobs ? "mean" : "change", row.rival_mean ? change_text(row.rival_mean->value) : "-");
+    const std::optional<Interval> ends = row.rival_mean ? row.rival_mean->interval : std::nullopt;
     if (has_intervals)
       add("95 % interval", ends ? range_text({.least = ends->low, .greatest = ends->high}) : "-");
-    if (has_jobs) add("single jobs", row.range ? range_text(*row.range) : "-");
+    if (has_jobs) add("single jobs", row.rival_range ? range_text(*row.rival_range) : "-");
     if (has_jobs || has_bounds) {
-      add("faster", std::to_string(row.faster_jobs));
-      add("slower", std::to_string(row.slower_jobs));
+      add("faster", std::to_string(row.slower_jobs));
+      add("slower", std::to_string(row.faster_jobs));
       add("jobs", std::to_string(row.jobs));
     }
     if (has_bounds) add("machine-bound", std::to_string(row.bound_jobs));

@@ -17,6 +17,7 @@
 #include "bench/stats/trimmed_mean.hpp"
 #include "bench/strategies/ddp.hpp"
 #include "bench/strategies/dtype_option.hpp"
+#include "bench/strategies/mergecomp.hpp"
 #include "bench/strategies/registry.hpp"
 #include "bench/strategies/size_search.hpp"
 #include "bench/verdict/baseline.hpp"
@@ -92,13 +93,6 @@ bool takes_built_in_name(const CaseChoice& choice) {
   return extends_robust(as_id(choice.strategy)) && choice.options.values().empty();
 }
 
-// The authors' code has a fixed minimum size in MG-WFBP, and two buckets in MergeComp.
-bool extends_published_rule(const CaseChoice& choice) {
-  if (choice.strategy == "mg_wfbp") return choice.options.is_word("min_elements", kTuned);
-  return choice.strategy == "mergecomp" && choice.options.contains("max_groups") &&
-         choice.options.values().at("max_groups") > OptionValue(std::int64_t{2});
-}
-
 // `shown` are the case's options as a label would have them.
 Options options_beyond_label(const CaseChoice& choice, const CaseRow& row, Options shown) {
   const bool is_built_in = std::ranges::contains(strategy_ids(), choice.strategy);
@@ -112,6 +106,13 @@ Options options_beyond_label(const CaseChoice& choice, const CaseRow& row, Optio
     if (!named.contains(name) || is_default || is_in_label) shown.erase(name);
   }
   return shown;
+}
+
+// A paper's own search keeps its plain label beside an extension that searches in another way.
+bool are_of_one_sweep(const CaseChoice& one, const CaseChoice& other) {
+  const bool are_two_methods = extends_published_rule(one) != extends_published_rule(other) &&
+                               one.options.contains(kSearch) != other.options.contains(kSearch);
+  return one.strategy == other.strategy && !are_two_methods;
 }
 
 // The cases are those of one job and compressor.
@@ -129,7 +130,7 @@ void add_labels(std::span<const CaseChoice> set, std::span<CaseRow> rows) {
     // A config may spell one cap in two ways, and its cases still need two labels.
     bool is_ambiguous = false;
     for (std::size_t other = 0; other < set.size(); ++other) {
-      if (set[other].strategy != set[i].strategy) continue;
+      if (!are_of_one_sweep(set[other], set[i])) continue;
       as_shown.push_back(&shown[other]);
       as_stored.push_back(&set[other].options);
       is_ambiguous |= shown[other] == shown[i] && set[other].options != set[i].options;
@@ -175,6 +176,16 @@ void add_swept_compressors(std::span<const CaseRecord> cases, std::span<CaseRow>
   }
 }
 
+bool has_corrected_shares(const CaseRecord& record) {
+  return record.timed.corrected && !record.timed.corrected->hidden_shares.empty();
+}
+
+// The case must have a breakdown.
+const std::vector<double>& hidden_shares_of(const CaseRecord& record) {
+  return has_corrected_shares(record) ? record.timed.corrected.value().hidden_shares
+                                      : record.recorded.breakdown.value().hidden_shares;
+}
+
 std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis) {
   if (basis == VerdictBasis::kPredicted) {
     const PredictedParts& step = record.predicted.parts;
@@ -184,16 +195,8 @@ std::optional<double> hidden_share(const CaseRecord& record, VerdictBasis basis)
   const auto& parts = record.recorded.breakdown;
   if (!is_timed(record) || sends_nothing(record.outcome.flags) || !parts || !(parts->busy_ns > 0))
     return std::nullopt;
-  const auto& corrected = record.timed.corrected;
-  const bool is_corrected = corrected && !corrected->hidden_shares.empty();
-  return is_corrected ? median(corrected->hidden_shares) : parts->hidden_ns / parts->busy_ns;
-}
-
-// The case must have a breakdown.
-const std::vector<double>& hidden_shares_of(const CaseRecord& record) {
-  const auto& corrected = record.timed.corrected;
-  const bool is_corrected = corrected && !corrected->hidden_shares.empty();
-  return is_corrected ? corrected->hidden_shares : record.recorded.breakdown.value().hidden_shares;
+  return has_corrected_shares(record) ? median(hidden_shares_of(record))
+                                      : parts->hidden_ns / parts->busy_ns;
 }
 
 // The case must have a hidden share.
@@ -276,9 +279,7 @@ std::optional<std::pair<double, double>> raw_ratios(const StepEvidence& evidence
 Estimate step_of(const StepEvidence& evidence, std::size_t index) {
   if (evidence.basis() == VerdictBasis::kPredicted)
     return {.value = evidence.cases()[index].predicted.step_ns};
-  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
-    if (!is_timed(evidence.cases(launch)[index])) return {};
-  }
+  if (!evidence.is_timed_in_all_launches(index)) return {};
   const std::optional<Interval> ends = evidence.step_interval(index);
   if (!ends) return {.value = evidence.step(index)};
   return {.value = evidence.step(index), .low = ends->low, .high = ends->high};

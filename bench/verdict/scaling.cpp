@@ -14,10 +14,7 @@ namespace {
 
 bool has_time_in_all_launches(const StepEvidence& evidence, std::size_t i) {
   if (evidence.basis() == VerdictBasis::kPredicted) return evidence.has_step(i);
-  for (std::size_t launch = 0; launch < evidence.launches(); ++launch) {
-    if (!is_timed(evidence.cases(launch)[i])) return false;
-  }
-  return !is_swept(evidence.cases()[i]);
+  return evidence.is_timed_in_all_launches(i) && !is_swept(evidence.cases()[i]);
 }
 
 std::map<JobKey, std::size_t> one_rank_cases(const StepEvidence& evidence,

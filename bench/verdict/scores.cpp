@@ -106,8 +106,10 @@ std::optional<std::pair<Nanoseconds, Nanoseconds>> latencies(const StepEvidence&
                                                              const CaseList& cases) {
   std::vector<Nanoseconds> all;
   for (const std::size_t i : cases) {
-    const auto own = evidence.mean_of(
-        {i}, [](const CaseRecord& record) { return record.set.collective_latency_ns; });
+    const auto own = evidence.mean_of({i}, [](const CaseRecord& record) {
+      return record.set.overlapped_latency_ns.or_else(
+          [&] { return record.set.collective_latency_ns; });
+    });
     if (!own) return std::nullopt;
     all.push_back(*own);
   }

@@ -61,7 +61,8 @@ void check_stored_costs(const SetRecords& of, std::span<CaseRecord> records) {
     if (factor == 1) continue;
     record.set.comm_ratio =
         factor ? std::optional(*factor * record.set.comm_ratio.value()) : std::nullopt;
-    record.set.collective_latency_ns.reset();  // It is the profile's too.
+    record.set.collective_latency_ns.reset();  // These are the profile's too.
+    record.set.overlapped_latency_ns.reset();
   }
 }
 

@@ -160,6 +160,7 @@ void plan(CaseRecord& record, const Options& given, const Scenario& scenario,
     if (sends_more(planned.plan, model, scenario.ranks)) record.outcome.flags.add(Flag::kSendsMore);
     if (const Cluster* const cluster = measured_cluster_of(scenario)) {
       record.job.measured_ranks = measured_ranks_of(*cluster);
+      record.job.network_noise = cluster->noise;
       if (sends_unmeasured(planned.plan, model, *cluster, scenario.ranks))
         record.outcome.flags.add(Flag::kCostsScaled);
     }

@@ -125,7 +125,8 @@ std::string modeled_costs_sentence(SimulatedCases cases) {
 }
 
 std::string scaled_costs_text(SimulatedCases cases) {
-  return line_unless_empty(scaled_costs_sentence(cases));
+  return line_unless_empty(scaled_costs_sentence(cases)) +
+         line_unless_empty(join(noisy_network_sentences(cases), " "));
 }
 
 std::string modeled_costs_text(SimulatedCases cases) {

@@ -36,6 +36,8 @@ class FairVerdict : public TimedCasesTest {
 
   [[nodiscard]] std::string said() const { return screen_of(cases).verdict.entries.at(0).finding; }
 
+  [[nodiscard]] std::string answered() const { return screen_of(cases).verdict.answer.at(0); }
+
   [[nodiscard]] StrategyVerdict against(const std::string& baseline) const {
     StrategyVerdict verdict = decide_verdict(cases);
     add_versus(verdict, StepEvidence(cases, false), baseline);
@@ -67,18 +69,23 @@ TEST_F(FairVerdict, AScoreIsUnclearIfItLeavesOutABoundStrategy) {
     model = name;
     add_job(1, 100, -130, 120);
   }
-  EXPECT_THAT(said(), HasSubstr("unclear which strategy is the fastest in 2 jobs"));
+  EXPECT_THAT(summary_of_run(cases), HasSubstr("unclear which strategy is the fastest in 2 jobs"));
+  EXPECT_EQ(
+      answered(),
+      "It is open what better buckets save, since this machine was too slow to tell in both jobs.");
 }
 
-TEST_F(FairVerdict, OverNetworksHasTheRangeTheLossAndTheOpenJobs) {
+TEST_F(FairVerdict, OverNetworksHasTheGainsAndTheOpenJobs) {
   add_job(1, 100, 80, 120);
   add_job(2, 100, 90, 120);
   add_job(10, 100, 115, 120);
   add_job(25, 100, -130, 120);
-  EXPECT_THAT(said(), AllOf(HasSubstr("wfbp is the fastest, or ties for that, in 2 of 4 jobs"),
-                            HasSubstr("(-20.0 to +15.0 % in the single jobs)"),
-                            HasSubstr("It is slower on net at 10 Gbit/s."),
-                            HasSubstr("fastest on net at 25 Gbit/s, since")));
+  EXPECT_THAT(
+      answered(),
+      AllOf(
+          HasSubstr("save 10 to 20 % against DDP's default on lan at 1 Gbit/s and lan at 2 Gbit/s"),
+          HasSubstr("and nothing on lan at 10 Gbit/s"),
+          HasSubstr("too slow to tell on lan at 25 Gbit/s.")));
 }
 
 TEST_F(FairVerdict, DoesNotCountAJobOfOneRank) {
@@ -107,8 +114,8 @@ TEST_F(FairVerdict, ComparesTheBaselineWithEachRival) {
   add_job(10, -100, 140, 200);
   const std::vector<RivalsTable> tables = rivals_tables(cases, against("wfbp"));
   ASSERT_EQ(tables.size(), 1U);
-  EXPECT_THAT(tables[0].lines.at(0).cells, ElementsAre("ddp", "-20.0 %", "-20.0 to -20.0 %",
-                                                       "-50.0 to +28.0 %", "1", "2", "3", "1"));
+  EXPECT_THAT(tables[0].lines.at(0).cells, ElementsAre("ddp", "+25.0 %", "+25.0 to +25.0 %",
+                                                       "-21.9 to +100.0 %", "2", "1", "3", "1"));
   EXPECT_EQ(tables[0].lines.at(1).cells.front(), "single");
 }
 

@@ -12,6 +12,7 @@ namespace mergewise {
 namespace {
 
 using ::testing::AllOf;
+using ::testing::Contains;
 using ::testing::ContainsRegex;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
@@ -123,8 +124,9 @@ TEST_F(OneScreen, AScoreNeedsTheMostThatAnyOfItsPlansNeeds) {
     add("priority", 2, 150).planned.needs = model == "a" ? PlanNeeds::kDdp : PlanNeeds::kNoClipping;
     add("deferred_gather", 3, 170).planned.needs = PlanNeeds::kOtherRuntime;
   }
-  EXPECT_THAT(finding(), StartsWith("priority [1] is the fastest, at -25.0 %."));
   const Screen screen = screen_of(cases);
+  EXPECT_THAT(screen.verdict.answer,
+              Contains("Beyond plain DDP, priority saves 25 % in both jobs."));
   EXPECT_THAT(print_table(screen.tables.at(0), 100).footnotes.in_order(),
               ElementsAre(Footnote::kNoClipping, Footnote::kDeferUpdates));
 }
@@ -259,7 +261,8 @@ TEST_F(OneScreen, TooFewSamplesNameTheRowWithTheLowestMedian) {
     add("mg_wfbp", 2, 160);
     add("omgs", 2, 170);
     add("priority", 3, 180);
-    EXPECT_THAT(finding(), HasSubstr("optimal has the lowest median, at -25.0 %"));
+    EXPECT_THAT(printed(), HasSubstr(model == "a" ? "optimal has the lowest median, at -25.0 %"
+                                                  : "the samples are too few to tell"));
     EXPECT_THAT(headlines_text(cases, decide_verdict(cases)),
                 HasSubstr("`optimal` has the lowest median"));
   }

@@ -10,6 +10,7 @@
 #include "bench/tools/simulator/simulation_notes.hpp"
 #include "bench/tools/simulator/terminal/simulation_ranking.hpp"
 #include "bench/tools/simulator/terminal/simulation_summary.hpp"
+#include "bench/verdict/extension_text.hpp"
 #include "bench/verdict/headline_text.hpp"
 #include "bench/verdict/scaling_tables.hpp"
 #include "bench/verdict/step_matrix.hpp"
@@ -20,16 +21,20 @@
 namespace mergewise {
 namespace {
 
-std::string simulated_scores(const Result& result) {
+std::string simulated_scores(const Result& result, bool all) {
   std::string text;
   for (const Headline& headline : result.verdict.headlines) {
     const std::string table = scores_table(result.cases, result.verdict, headline.compressor);
     if (!table.empty()) text += table + "\n";
   }
   // A table does not say what it takes to gather 16-bit weights.
-  if (!text.empty() && std::ranges::any_of(result.verdict.rows, &CaseRow::half_weights))
+  if (all && !text.empty() && std::ranges::any_of(result.verdict.rows, &CaseRow::half_weights))
     text += headlines_text(result.cases, result.verdict) + "\n";
-  return text;
+  if (result.verdict.answer.sentences.empty()) return text;
+  text += "Verdict:\n";
+  for (const std::string& sentence : result.verdict.answer.sentences)
+    text += wrapped_line("  " + sentence);
+  return text + "\n";
 }
 
 Screen ranking_screen(const Result& result, const ScreenPaths& paths) {
@@ -39,6 +44,7 @@ Screen ranking_screen(const Result& result, const ScreenPaths& paths) {
   screen.tables.append_range(rivals_screen_tables(result.cases, result.verdict));
   screen.warnings[Warning::kModeledCompressorCosts] = modeled_costs_sentence(result.cases);
   screen.warnings[Warning::kScaledCosts] = scaled_costs_sentence(result.cases);
+  screen.warnings[Warning::kNoisyNetwork] = join(noisy_network_sentences(result.cases), " ");
   screen.paths = paths;
   return screen;
 }
@@ -71,7 +77,7 @@ std::string simulation_text(const Result& result, bool all, const ScreenPaths& p
       advice + fit_to_terminal(few ? simulated_ranking(result)
                                    : simulated_summary(result) +
                                          plan_notes(cases, result.verdict.rows) + "\n");
-  if (!ranks_clusters) return details + simulated_scores(result) + ending;
+  if (!ranks_clusters) return details + simulated_scores(result, all) + ending;
   return screen_text(ranking_screen(result, {.files = paths.files}), details);
 }
 
