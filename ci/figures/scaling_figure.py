@@ -11,10 +11,7 @@ from markdown_text import wrapped
 from mergewise_report import units
 
 STUDY = stored_launches.Study(config="scaling")
-PICTURES = {
-    "docs/images/scaling.png": ".halves.thirds",
-    "docs/images/scaling-uncompressed.png": ".halves.thirds:first-child",
-}
+PICTURE = "docs/images/scaling.png"
 
 
 def caption(program: Path, results: list[Json]) -> str:
@@ -44,5 +41,4 @@ def draw(program: Path, root: Path) -> None:
         page.write_text(
             stored_launches.report_page(STUDY, program, stored_launches.load(STUDY, root)), encoding="utf-8"
         )
-        for picture, panels in PICTURES.items():
-            screenshot(page, root / picture, all_but(panels))
+        screenshot(page, root / PICTURE, all_but(".opening .halves"))

@@ -83,11 +83,31 @@ def _fitted_link(cases: Sequence[Case]) -> str:
         least = f"{duration(min(latencies))} to " * (min(latencies) < _ALIKE * max(latencies))
         figures.append(f"{least}{duration(max(latencies))} of latency")
     scope = " in the jobs with a ratio" * (not all(case.workload.requested_comm_ratio for case in cases))
-    return f", with {' and '.join(figures)}{scope}" if figures else ""
+    return " and ".join(figures) + scope if figures else ""
+
+
+def _rate_of(case: Case, result: Result) -> float | None:
+    """Returns Gbit/s. A real network has the bus bandwidth of its calibrated all-reduce."""
+    if stated := case.workload.link_gbps or (case.link and case.link.gbps) or (not case.one_node and case.gbps):
+        return stated
+    fits = [own.fit for own in result.calibrations if (own.profile, own.collective) == (case.profile, "all_reduce")]
+    slope, ranks = fits[0].b_ns_per_byte if fits and fits[0] else None, case.ranks or 1
+    return 16 * (ranks - 1) / ranks / slope if slope else None
+
+
+def _network(result: Result, cases: Sequence[Case]) -> str:
+    sending = [case for case in cases if case.ranks != 1]
+    rates = _span([gbps for case in sending if (gbps := _rate_of(case, result))], rate)
+    latency = _span([ns for case in sending if (ns := case.bucket_latency_ns)], lambda ns: duration(ns, 2))
+    figures = [f"{rates}{NBSP}Gbit/s"] * bool(rates) + [f"{latency} of latency for a bucket"] * bool(latency)
+    return " and ".join(figures)
 
 
 def _real_parts(result: Result) -> str:
     cases = [case for case in result.cases if metrics.is_timed(case)]
+    if result.simulated and result.verdict.has_several_jobs:
+        network = _network(result, result.cases)
+        return f"Predicted for {network}." if network else ""
     if result.simulated or not cases:
         return ""
     sending = [case for case in cases if case.ranks != 1]
@@ -106,7 +126,8 @@ def _real_parts(result: Result) -> str:
         low, high = f"{min(factors):,.2f}", f"{max(factors):,.2f}"
         link += f", and slowed {low} times" if low == high else ", and slowed"
         link += " in some jobs" * (len(factors) < len(cases))
-    link += _fitted_link(cases)
+    figures = _network(result, cases) if result.verdict.has_several_jobs else _fitted_link(cases)
+    link += f", with {figures}" if figures else ""
     layers = "real GEMMs" if has_real_compute(result) else _simulated_layers(result)
     parts = f"Compute: {layers}.{' Compressors: simulated.' * has_simulated_compressors(result)} Link: {link}."
     return " ".join([parts, *stand_ins(cases), *_predicted_search(result, cases)])

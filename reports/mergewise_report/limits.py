@@ -14,7 +14,7 @@ _MIN_MAGNITUDE = 1e-30  # What rounding leaves of a difference is larger than th
 _SIGNED = re.compile(
     r"\.(communication_cost|tax|observer|hidden|exposed|begin|end|saved)_ns$|\.labels_ns\."
     r"|\.(hidden|hidden_low|hidden_high|compute_slowdown)$|\.hidden_fractions\["
-    r"|\.range\.(least|greatest)$|(change|versus|\.mean)(\.(value|low|high))?$"
+    r"|[._]range\.(least|greatest)$|(change|versus|[._]mean)(\.(value|low|high))?$"
     r"|\.slowed_link\.ns_per_byte$|\.with(out)?_slowdown$"
 )
 # These are neither times nor sizes, or come from a line that may fit badly.

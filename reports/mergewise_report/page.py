@@ -9,9 +9,11 @@ from mergewise_report import advice, advice_view, buckets, compression, conditio
 from mergewise_report.cluster_view import cluster_tables
 from mergewise_report.exposure import Table
 from mergewise_report.figures import advised_step, bars, canvas, fit, labels, option_sweep, overlap_slowdown, overview, prediction, samples, strategy_steps, sweep_panels, time_against_memory, timeline
+from mergewise_report.first_screen import FirstScreen, first_screen
 from mergewise_report.job_sweeps import job_sweeps
 from mergewise_report.option_sweeps import option_sweeps
 from mergewise_report.prediction_error import Errors
+from mergewise_report.ranking_chart import ranking_chart
 from mergewise_report.rendering import render
 from mergewise_report.results import Result
 from mergewise_report.rival_tables import rival_tables
@@ -106,14 +108,13 @@ class RunView:
     verdicts: list = field(default_factory=list)  # of the cases whose times are not shown
     advice_headline: str = ""  # It is "" where the only setting has it.
     gains_most: advice.SettingAdvice | None = None  # The page opens with its job.
-    is_scaling_study: bool = False  # It is simulated, and has no advice.
-    first_job: str = ""  # Such a page opens with the job of this id.
+    first_job: str = ""  # A simulated scaling study shows the job of this id first.
     overview: Figure | None = None  # Only an export has it.
     phrases: list = field(default_factory=list)  # (strategy, phrase); without them the rankings have the phrases
     maps: list = field(default_factory=list)  # advice_view.AdviceMap
     groups: dict = field(default_factory=dict)  # metrics.job_of() -> SettingView
     headline: headlines.Sentences = headlines.Sentences()
-    matrices: list = field(default_factory=list)  # (matrix_view.Matrix, its headlines.Sentences unless the page has them)
+    matrices: list = field(default_factory=list)  # of matrix_view.Matrix
     step_matrix: matrix_view.Matrix | None = None
     clusters: list = field(default_factory=list)
     launches: str = ""
@@ -121,6 +122,7 @@ class RunView:
     conditions: str = ""
     option_sweeps: list = field(default_factory=list)
     scaling: ScalingView | None = None
+    first_screen: FirstScreen | None = None  # of several jobs; a simulation of trainings begins with its advice
     scaling_tables: list = field(default_factory=list)
     rival_tables: list = field(default_factory=list)
     job_sweeps: list = field(default_factory=list)
@@ -158,7 +160,7 @@ def _run(whole, ident, left, errors, exported=False):
     timed = untimed.timed_part(whole)
     result = overlap.unswept(timed)
     views = []
-    found = metrics.sections(result)
+    found = _without_one_rank(metrics.sections(result))
     shown = found if not result.simulated or len(found) <= MOST_SIMULATED_SECTIONS else []
     illustrated = _one_of_each_model_first([section.rows[0].case.workload.name for section in shown])[: max(0, left)]
     for index, section in enumerate(shown):
@@ -171,12 +173,14 @@ def _run(whole, ident, left, errors, exported=False):
     is_large = result.simulated and len(settings) > simulation.MOST_SETTINGS
     groups = {} if is_large else _groups(whole, advised, views, settings, ident)
     links = {job.number: groups[key].ident for job in settings if (key := metrics.job_of(job.cases[0])) in groups}
-    headline = headlines.of_page(whole)
-    matrices = list(zip(matrix_view.matrices(whole, settings, links), whole.verdict.headlines))
-    named = set() if whole.verdict.clusters else {line.published for matrix, _ in matrices for line in matrix.lines}
+    matrices = list(matrix_view.matrices(whole, settings, links))
+    named = set() if whole.verdict.clusters else {line.published for matrix in matrices for line in matrix.lines}
     mapped = [one for one in fields.fields(result) if is_large or one.has_two_axes] if result.simulated else []
     curves, figures = list(job_sweeps(result, errors)), scaling_tables(result)
     studied = scaling_jobs(result) if result.simulated and whole.advice and not advised else []
+    scaling = scaling_view(result, curves, ident)
+    begins_with_advice = result.simulated and (whole.verdict.clusters or advised) and not scaling.opening
+    chart = ranking_chart(whole, settings) if whole.verdict.has_several_jobs and not begins_with_advice else None
     return RunView(
         ident=ident,
         result=whole,
@@ -196,18 +200,17 @@ def _run(whole, ident, left, errors, exported=False):
         simulation=simulation.view(result, ident, errors, settings) if result.simulated else None,
         sections_left_out=len(found) - len(shown),
         advice_headline=_headline(whole, advised) if result.cases and not studied else "",
-        is_scaling_study=bool(studied),
         first_job=links.get(max(studied, key=lambda job: job.cases[0].ranks).number, "") if studied else "",
         gains_most=next(iter(_by_saving(advised)), None),
         overview=_overview(settings, ident, result) if exported else None,
-        headline=headline,
+        headline=headlines.of_page(whole),
         clusters=cluster_tables(whole),
         step_matrix=step_matrix(whole, settings, links),
-        matrices=[(matrix, None if stored.outcome == "alone" or (own := headlines.of(whole, stored)).lead == headline.lead else own)
-                  for matrix, stored in matrices],
+        matrices=matrices,
         launches=ranking_view.launches_note(whole),
         panels=_panels(curves, result.simulated, ident, exported),
-        scaling=scaling_view(result, curves, ident),
+        scaling=scaling,
+        first_screen=chart and first_screen(whole, settings, chart, scaling.opening, ident),
         scaling_tables=figures if exported or len(figures) <= MOST_SCALING_TABLES else [],
         rival_tables=rival_tables(whole),
         job_sweeps=curves,
@@ -216,6 +219,12 @@ def _run(whole, ident, left, errors, exported=False):
         phrases=strategy_descriptions.explained(result, named) if whole.verdict.has_several_jobs or not views else [],
         maps=advice_view.advice_maps(mapped, advised, {key: one.ident for key, one in groups.items()}, ident),
     )
+
+
+def _without_one_rank(sections):
+    """One rank sends nothing, so beside other jobs it needs no ranking."""
+    others = [section for section in sections if section.rows[0].case.ranks != 1 or section.rows[0].case.workload.requested_comm_ratio]
+    return others or sections
 
 
 def _by_saving(advised: dict) -> list[advice.SettingAdvice]:

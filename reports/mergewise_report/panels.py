@@ -58,6 +58,7 @@ class Panel:
     against: str = ""  # the baseline of the changes
     shares_compressor: bool = False  # The baseline has the compressor of the curves, which its name does not say.
     least_top: float = 1.0  # Efficiencies that stand side by side share the end of their axis.
+    has_signs: bool = True  # Otherwise one caption explains the special marks of several panels.
 
     @property
     def full_title(self) -> str:

@@ -184,6 +184,7 @@ class Case:
     corrected_ns: float | None = None  # Its step at one speed of the machine.
     corrected_margin: float | None = None  # Half of that step's 95 % interval, as a logarithm.
     latency_us: float | None = None
+    bucket_latency_ns: float | None = None  # A bucket pays this beside the layers, on its job's network.
     sent_bytes: float | None = None
     compression_ns: float | None = None  # A simulation predicts this time for compression.
     bound_ns: float | None = None  # No plan of these messages is predicted to be faster.

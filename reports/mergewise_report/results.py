@@ -45,7 +45,8 @@ def unranked_from(root: Node, profiles=None) -> Result:
     schema = root["schema"]
     if schema.value != SCHEMA:
         schema.fail(f'is {schema.value!r}, but this program reads only "{SCHEMA}"')
-    cases = tuple(completed_case(_case(n), n, root["simulated"].flag()) for n in root["cases"].items())
+    profiles = root["profiles"].as_given() if profiles is None else profiles
+    cases = tuple(completed_case(_case(n), n, root["simulated"].flag(), profiles) for n in root["cases"].items())
     return Result(
         file=root.file,
         name=root["name"].text("unnamed") or "unnamed",
@@ -58,7 +59,7 @@ def unranked_from(root: Node, profiles=None) -> Result:
         complete=root["complete"].flag(),
         environment=root["environment"].as_given(),
         config=root["config"].as_given(),
-        profiles=root["profiles"].as_given() if profiles is None else profiles,
+        profiles=profiles,
         calibrations=tuple(_calibration(n) for n in root["calibrations"].items()),
         order=tuple(n.text() for n in root["order"].items()),
         cases=cases,
@@ -149,6 +150,7 @@ def _case(node):
         corrected_ns=_optional(node.get("corrected"), lambda corrected: corrected["step_ns"].number()),
         corrected_margin=_optional(node.get("corrected"), lambda corrected: corrected["margin"].number()),
         latency_us=node.get("latency_us").number(),
+        bucket_latency_ns=_bucket_latency(node),
         sent_bytes=_optional(node.get("sent_bytes"), lambda count: float(count.number())),
         gbps=node.get("gbps").number(),
         one_node=node.get("one_node").flag(),
@@ -224,9 +226,14 @@ def _fitted_link(case: Node) -> tuple[float | None, float | None]:
     """Returns the rate and the latency of a measured job with a ratio. Older results lack the rate of a real link."""
     if case["workload"].get("requested_comm_ratio").is_null() or case.get("summary").is_null():
         return None, None
-    if link := _optional(case["link"], _link):
-        return link.gbps, link.a_us and link.a_us * 1e3
-    return case["workload"].get("link_gbps").number(), case.get("collective_latency_ns").number()
+    link = _optional(case["link"], _link)
+    return link.gbps if link else case["workload"].get("link_gbps").number(), _bucket_latency(case)
+
+
+def _bucket_latency(case: Node) -> float | None:
+    link = _optional(case["link"], _link)
+    idle = (link.a_us and link.a_us * 1e3) if link else case.get("collective_latency_ns").number()
+    return case.get("overlapped_latency_ns").number() or idle
 
 
 def _slowed_link(node: Node) -> SlowedLink | None:

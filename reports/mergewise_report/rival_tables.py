@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lays out what the strategy that --baseline names gains on each rival."""
+"""Lays out the step of each strategy against the one that --baseline names."""
 
 from collections.abc import Callable, Sequence
 from itertools import groupby
@@ -29,11 +29,11 @@ def _table(result: Result, rows: Sequence[RivalChange]) -> FigureTable:
         (
             "95 % interval",
             not result.simulated,
-            lambda row: row.mean and change_range(row.mean.low, row.mean.high) or DASH,
+            lambda row: row.rival_mean and change_range(row.rival_mean.low, row.rival_mean.high) or DASH,
         ),
-        ("single jobs", has_jobs, lambda row: change_range(row.range.least, row.range.greatest) if row.range else DASH),
-        ("faster", has_counts, lambda row: str(row.faster_jobs)),
-        ("slower", has_counts, lambda row: str(row.slower_jobs)),
+        ("single jobs", has_jobs, _single_jobs),
+        ("faster", has_counts, lambda row: str(row.slower_jobs)),
+        ("slower", has_counts, lambda row: str(row.faster_jobs)),
         ("jobs", has_counts, lambda row: str(row.jobs)),
         ("machine-bound", has_bounds, lambda row: str(row.bound_jobs)),
     ]
@@ -41,14 +41,14 @@ def _table(result: Result, rows: Sequence[RivalChange]) -> FigureTable:
     name = readable_name(own.name, own) + f" {compression_of(own)}" * any(c.compressor != "none" for c in result.cases)
     batch = jobs.batches(case for case in result.cases if case.row.label == own.row.label)
     said = {
-        f"Step time of {name} against each rival{f', at {batch}' * bool(batch)}. A negative change is a gain.": True,
+        f"Step time of each strategy against {name}{f', at {batch}' * bool(batch)}. A negative change is faster.": True,
         f"The mean is geometric{', without the machine-bound jobs' * has_bounds}.": has_jobs,
         "“?” is unsure.": any(row.distrusted for row in rows),
     }
     return FigureTable(
         name="rivals",
         caption=" ".join(text for text, applies in said.items() if applies),
-        headers=[["rival", *shown]],
+        headers=[["strategy", *shown]],
         rows=[
             [readable_name(case.name, case), *(cell(row) for cell in shown.values())]
             for row, case in zip(rows, rivals, strict=True)
@@ -58,4 +58,8 @@ def _table(result: Result, rows: Sequence[RivalChange]) -> FigureTable:
 
 
 def _mean(row: RivalChange) -> str:
-    return change_text(row.mean.value) + "?" * row.distrusted if row.mean else DASH
+    return change_text(row.rival_mean.value) + "?" * row.distrusted if row.rival_mean else DASH
+
+
+def _single_jobs(row: RivalChange) -> str:
+    return change_range(row.rival_range.least, row.rival_range.greatest) if row.rival_range else DASH

@@ -111,8 +111,9 @@ def _leaders(found: Sequence[jobs.Job], result: Result, names_workloads: bool) -
 
 
 def _leader_cells(ranking: Ranking, result: Result) -> list[str]:
-    """Without the binary, an older result has no leader, and the first row stands for it."""
-    index = next((row.case for row in ranking.rows), None) if ranking.leader is None else ranking.leader
+    """An older result may have no leader, or one that only the noise has kept. The first row then stands for it."""
+    has_leader = ranking.leader is not None and not any(row.noisy for row in ranking.rows if row.case == ranking.leader)
+    index = ranking.leader if has_leader else next((row.case for row in ranking.rows), None)
     case = result.case_of(index)
     if case is None:
         return []

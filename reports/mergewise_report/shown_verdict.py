@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mergewise_report.result_types import Case
-from mergewise_report.verdict import ChangeRange, Headline, RankedCase, Ranking, Verdict
+from mergewise_report.verdict import RankedCase, Ranking, Verdict
 
 
 def as_shown(verdict: Verdict, cases: Sequence[Case]) -> Verdict:
@@ -19,26 +19,7 @@ def as_shown(verdict: Verdict, cases: Sequence[Case]) -> Verdict:
     )
     reached = {ranking.job for ranking in rankings if not _misses_its_ratio(ranking, cases)}
     skipped = tuple(sorted({ranking.job for ranking in rankings} - reached))
-    headlines = tuple(own if own.jobs_won is not None else _completed(own, verdict) for own in verdict.headlines)
-    return replace(verdict, rankings=rankings, scores=scores, skipped_jobs=skipped, headlines=headlines)
-
-
-def _completed(headline: Headline, verdict: Verdict) -> Headline:
-    """An older result stores neither the jobs that its leader won, nor its range."""
-    rankings = [ranking for ranking in verdict.rankings if ranking.compressor == headline.compressor]
-    label = next((row.label for own in rankings for row in own.rows if row.case in headline.leaders[:1]), "")
-    won = sum(own.outcome == "winner" and row.label == label for own in rankings for row in own.rows[:1])
-    for score in verdict.scores:
-        if (score.compressor, score.comm_ratio) == (headline.compressor, None):
-            rankings = [verdict.rankings[index] for index in score.rankings]
-    changes = {row.case: row.change for own in rankings for row in own.rows if row.label == label and row.change}
-    if len(changes) < 2:
-        return replace(headline, jobs_won=won)
-    values = [change.value for change in changes.values()]
-    losses = [(change.value, case) for case, change in changes.items() if change.verdict == "slower"]
-    return replace(
-        headline, jobs_won=won, range=ChangeRange(min(values), max(values), max(losses)[1] if losses else None)
-    )
+    return replace(verdict, rankings=rankings, scores=scores, skipped_jobs=skipped)
 
 
 def _misses_its_ratio(ranking: Ranking, cases: Sequence[Case]) -> bool:

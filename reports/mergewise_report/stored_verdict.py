@@ -43,8 +43,8 @@ def verdict_from(stored: Node, cases: Sequence[Case], simulated: bool) -> Verdic
         named = [*headline["leaders"].items(), *map(headline.get, ("for_ddp", "for_clipping", "for_fp32"))]
         _check_indices(named, set().union(*with_row), "a ranked case")
         _check_indices(headline.get("machine_bound").items(), range(len(cases)), "a case")
-        if not headline.get("range").is_null():
-            _check_indices([headline["range"]["worst_loss"]], set().union(*with_row), "a ranked case")
+    for setting in [] if node.get("answer").is_null() else node["answer"].get("settings").items():
+        _check_indices([setting["baseline"], setting["best"]], set().union(*with_row), "a ranked case")
     for rival in node.get("rivals").items():
         _check_indices([rival["own"], rival["rival"]], range(len(cases)), "a case")
     for cluster in node.get("clusters").items():

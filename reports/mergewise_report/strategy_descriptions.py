@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from mergewise_report.results import Case, Result
 
+PAPERS = ("mg_wfbp", "omgs", "mergecomp")  # Mergewise compares these three.
 _PUBLISHED = {"wfbp": "WFBP", "mg_wfbp": "MG-WFBP", "omgs": "OMGS-SGD", "mergecomp": "MergeComp", "dear": "DeAR"}
 _READABLE = _PUBLISHED | {
     "single": "one bucket",

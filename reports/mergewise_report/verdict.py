@@ -156,8 +156,6 @@ class Headline:
     for_clipping_change: Change | None = None
     for_fp32: int | None = None  # It is the fastest case without 16-bit weights, if the first leader has them.
     for_fp32_change: Change | None = None
-    jobs_won: int | None = None  # Among `jobs_led`, the first leader has no equal in so many.
-    range: ChangeRange | None = None  # of the first leader
     machine_bound: tuple[int, ...] = ()  # They may be faster than the leaders of their jobs.
 
     @property
@@ -168,17 +166,36 @@ class Headline:
 
 @dataclass(frozen=True)
 class RivalChange:
-    """The step of the strategy that --baseline names against one rival, in the jobs that have both."""
+    """Compares the strategy that --baseline names with one rival, in the jobs that have both."""
 
     own: int
     rival: int
     jobs: int
-    faster_jobs: int
+    faster_jobs: int  # In so many, that strategy is faster, and the rival slower.
     slower_jobs: int
     bound_jobs: int  # They have a machine-bound step, and the next two leave them out.
-    mean: Change | None
-    range: ChangeRange | None
+    rival_mean: Change | None  # the rival's step against that strategy's
+    rival_range: ChangeRange | None
     distrusted: bool
+
+
+@dataclass(frozen=True)
+class JobSetting:
+    """The best single bucket size of DDP in one job."""
+
+    baseline: int
+    best: int | None  # It is None if no other size was compared.
+    bucket_cap_mb: tuple[float, ...]  # Launches may have tuned different sizes.
+    change: Change | None
+    advised: bool
+
+
+@dataclass(frozen=True)
+class Answer:
+    """What a result of several jobs says first. Older results lack it."""
+
+    sentences: tuple[Name, ...] = ()
+    settings: tuple[JobSetting, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -233,6 +250,7 @@ class Verdict:
     skipped_jobs: tuple[int, ...] = ()  # They cannot reach their ratios.
     conditions: tuple[str, ...] = ()  # Whatever shows its figures also shows these sentences.
     rivals: tuple[RivalChange, ...] = ()  # No file stores them.
+    answer: Answer = Answer()
 
     @cached_property
     def has_several_jobs(self) -> bool:

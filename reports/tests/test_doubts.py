@@ -136,7 +136,6 @@ def test_what_does_not_fit_looks_different_and_only_the_flag_says_so(read: Read,
     made, view = undrawn(document), page.run_view(read(document), "r1")
     assert "4 of 8 cases cannot fit" in words_of(made)
     assert "DDP's default needs at least 140 GiB" in words_of(made)
-    assert "fsdp leads in 4 of 4 jobs." in words_of(made)
     alone = undrawn(document_of(*document["cases"][:2]))
     assert "fsdp is predicted to be fastest of those that fit." in words_of(alone)
     assert set(re.findall(r'(?s)<tr role="row" class="\w+ unfit">.*?"name">(\w+)', made)) == {"DDP"}

@@ -61,7 +61,7 @@ def test_one_rank_begins_the_curve_of_each_network(measured):
 def test_jobs_stay_apart_by_their_latency(measured):
     titles = [plain(job.title) for job in jobs.jobs(measured)]
     assert len(set(titles)) == 5 and titles[-1].endswith("modeled lan, 1 Gbit/s, 100 µs, 16 ranks (1 running)")
-    assert len(page.run_view(measured, "r1").groups) == 5
+    assert len(page.run_view(measured, "r1").groups) == 4, "One rank has no ranking."
 
 
 def test_a_wide_table_begins_with_the_most_ranks(read):
@@ -71,7 +71,7 @@ def test_a_wide_table_begins_with_the_most_ranks(read):
         for network, gbps in (("slow", 1), ("lan", 10), ("fast", 100))
         for name, ms in (("ddp", 100), ("wfbp", 90))
     ]
-    ((matrix, _),) = page.run_view(read(document_of(*cases)), "r1").matrices
+    (matrix,) = page.run_view(read(document_of(*cases)), "r1").matrices
     assert [(plain(name), count) for name, count in matrix.models] == [(f"resnet50, {n} ranks", 3) for n in (64, 16, 4)]
     assert plain(matrix.columns[0][0]) == "modeled slow, 1 Gbit/s"
 
@@ -79,7 +79,7 @@ def test_a_wide_table_begins_with_the_most_ranks(read):
 def test_the_page_opens_with_the_efficiency_and_says_what_ran(measured, monkeypatch):
     monkeypatch.setattr(canvas, "renditions", lambda _, data, *__: [("wide", f"<{getattr(data, 'quantity', '')}>")])
     text = page.build([measured])
-    assert text.index("Quantity.EFFICIENCY") < text.index('class="headline"')
+    assert text.index("Quantity.EFFICIENCY") < text.index('class="support all-jobs"')
     for said in ("1 process stood for 4 and 16 ranks.", "MergeComp predicted", "Modeled networks, not measured ones"):
         assert said in words_of(text)
     assert "MergeComp" not in conditions.line(replace(measured, config={}))
@@ -92,9 +92,10 @@ def test_a_paper_gets_the_figures_of_an_evaluation_and_each_caption_says_what_ra
         *(f"r1-latency{number}-{kind}" for number in (1, 2) for kind in ("steps", "changes")),
         *(f"r1-grid-{kind}" for kind in ("speedup", "efficiency", "changes", "hidden")),
         "r1-breakdown",
+        "r1-main-efficiency",
     }
     assert all("1 process stood for 4 and 16 ranks" in f.caption and "batch " in f.caption for f in figures)
-    assert all("modeled lan" in f.title for f in figures if "grid" not in f.drawing.ident)
+    assert all("modeled lan" in f.title for f in figures if not re.search("grid|main", f.drawing.ident))
     assert max(len(f.caption) for f in figures) < 400
     assert all("ranks (1 running)" in f.title for f in figures if "latency" in f.drawing.ident)
     assert plain(figures[-1].title).endswith("16 ranks (1 running) at 1 Gbit/s and 100 µs")
@@ -177,7 +178,9 @@ def test_an_export_has_the_changes_against_the_baseline(simulated, tmp_path, cap
     assert "step against WFBP" in next(tmp_path.glob("r1-ranks1-changes*")).read_text()
     assert ">ideal<" in next(tmp_path.glob("r1-ranks1-speedup*")).read_text()
     latex = (tmp_path / "scaling.tex").read_text()
-    assert "vs. WFBP" in latex and "Step time of WFBP" in latex and "\\label{tab:rivals-1}" in latex
+    assert (
+        "vs. WFBP" in latex and "Step time of each strategy against WFBP" in latex and "\\label{tab:rivals-1}" in latex
+    )
     assert all("batch 64" in table for table in latex.split("\\begin{table*}")[1:])
     for command in ("html", "export"):
         assert cli.main([command, str(simulated), "--baseline", "dear", "-o", str(tmp_path / "absent")]) == 2

@@ -80,16 +80,17 @@ def test_the_headline_names_the_winner_its_gain_and_what_ddp_can_use(read, cases
 def test_ddp_cannot_follow_a_strategy_that_defers_buckets_in_any_job(read):
     document = two_jobs()
     document["cases"][3]["updates_by_bucket"] = True
-    said = headlines.of_page(read(document))
-    assert plain(said.lead) == "Over 2 jobs, `omgs` is fastest: −40.0 % step time against DDP's default."
-    assert said.for_ddp.startswith("DDP cannot follow `omgs`") and said.for_ddp.endswith("beats DDP's default.")
+    run = page.run_view(read(document), "r1")
+    assert "not for DDP" in run.matrices[0].lines[0].tag
+    assert run.first_screen.bars.data.blocks[0].names == ("DDP's default", "OMGS-SGD, not DDP")
 
 
 def test_a_run_has_its_parts_in_order_and_a_simulation_its_advice_first(undrawn):
     made = undrawn(advised(sample_results.make_result(ranks=(2, 4))))
     parts = (
         "conditions",
-        "headline",
+        "workload opening",
+        "support all-jobs",
         "matrix",
         "workload curves",
         "ranking",
@@ -98,9 +99,9 @@ def test_a_run_has_its_parts_in_order_and_a_simulation_its_advice_first(undrawn)
         "workload folds",
     )
     places = [made.index(f'class="{part}') for part in parts]
-    assert places == sorted(places) and made.count('class="headline"') == 1
+    assert places == sorted(places) and made.count('class="headline"') == 0
     made = undrawn(advised(sample_simulation.small()))
-    assert made.index('class="workload answer') < made.index('class="headline"') < made.index('class="ranking"')
+    assert made.index('class="workload answer') < made.index('class="matrix') < made.index('class="ranking"')
 
 
 @pytest.mark.parametrize("make", [sample_results.troubled, sample_results.compressed, sample_simulation.small])
@@ -133,7 +134,7 @@ def test_a_disturbed_recording_does_not_shorten_the_compute_of_a_bar(read):
 
 def test_several_jobs_have_one_table_that_is_sorted_by_the_score(read):
     document = two_jobs(case("ddp", 100, 1, ranks=8), case("xla", 1, 1, ranks=8, status="skipped"))
-    ((matrix, _),) = page.run_view(read(document), "r1").matrices
+    (matrix,) = page.run_view(read(document), "r1").matrices
     assert [(line.name, [plain(cell.text) for cell in (*line.scores, *line.cells)]) for line in matrix.lines] == [
         ("omgs", ["−40.0", "−20.0", "−55.0", "–"]),
         ("DDP's default", ["0", "100 ms", "120 ms", "100 ms"]),

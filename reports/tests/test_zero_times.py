@@ -18,7 +18,8 @@ def test_a_simulated_iteration_of_no_time_is_a_page_with_dashes(page_of, strateg
         if case["strategy"] in strategies and case["ranks"] in ranks:
             case.update(predicted_ns=0, optimal_ns=0, gap=None)
     page = page_of(document)
-    assert 'data-label="over optimum">–<' in page and not re.search(r"\b(nan|inf|None)\b", page)
+    # A job of one rank has no ranking.
+    assert ('data-label="over optimum">–<' in page) == (4 in ranks) and not re.search(r"\b(nan|inf|None)\b", page)
 
 
 @pytest.mark.parametrize("index", [2, -1])

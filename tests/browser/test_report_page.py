@@ -5,6 +5,7 @@ MERGEWISE_SCREENSHOTS=DIR keeps the pictures. Without a browser the tests are sk
 (the variable CI is set) they fail, so that nobody believes they ran.
 """
 
+import itertools
 import json
 import os
 import subprocess
@@ -26,6 +27,7 @@ SAMPLES = {
 BOTTOM = "document.querySelector('{}:not(.unchosen *)').getBoundingClientRect().bottom"
 ADVICE_AND_TIMELINE = (".lead", ".action", ".candidates", ".answer .wide svg")
 HEADLINE_AND_RANKING = (".conditions", ".headline", ".ranking")
+OPEN_FOLDS = "document.querySelectorAll('details').forEach(e => { e.open = true; })"
 WIDTHS = (1280, 400)
 SCHEMES = ("light", "dark")
 PAGE_COLOURS = {"light": "rgb(246, 245, 242)", "dark": "rgb(18, 21, 25)"}
@@ -66,7 +68,7 @@ def opened(request, browser, pages):
     browser.open(pages[sample], width, scheme=scheme)
     # The checks apply to every setting, and not only to the one that is shown first.
     browser.evaluate("document.querySelectorAll('.unchosen').forEach(e => e.classList.remove('unchosen'))")
-    browser.evaluate("document.querySelectorAll('details').forEach(e => { e.open = true; })")
+    browser.evaluate(OPEN_FOLDS)
     keep = os.environ.get("MERGEWISE_SCREENSHOTS")
     if keep:
         Path(keep).mkdir(parents=True, exist_ok=True)
@@ -145,6 +147,7 @@ def test_a_phone_keeps_a_place_on_one_line_and_long_tags_in_their_cell(browser, 
     page = page_of_cases([own | {"workload": own["workload"] | {"name": name}} for name in models for own in cases],
                          tmp_path)
     browser.open(page, 360)
+    browser.evaluate(OPEN_FOLDS)
     lines = browser.evaluate("""[...document.querySelectorAll('.place')].filter(e => e.textContent == '=10').map(e => {
       const range = document.createRange(); range.selectNodeContents(e);
       return e.offsetWidth && [range.getClientRects().length, e.scrollWidth <= e.clientWidth]; }).filter(Boolean)""")
@@ -163,10 +166,36 @@ def test_so_has_a_run_of_the_size_of_standard_without_scrolling_sideways(browser
             for ratio in (0.5, 1, 2)]
     for index, given in enumerate(cases):
         given["workload"] |= dict(zip(("name", "requested_comm_ratio"), jobs[index // 10]))
-    check_first_screen_and_height(browser, page_of_cases(cases, tmp_path), (".conditions", ".headline", ".matrix"), 4500)
+    check_first_screen_and_height(browser, page_of_cases(cases, tmp_path), (".conditions", ".opening .wide"), 4500)
+    browser.evaluate(OPEN_FOLDS)
     assert browser.evaluate("(table => [table.tBodies[0].rows.length, table.tBodies[0].rows[0].cells.length, "
                             "table.offsetWidth <= table.parentNode.clientWidth])(document.querySelector('.matrix'))") == [
         11, 17, True]
+
+
+@pytest.mark.parametrize("jobs", [2, 36])
+@pytest.mark.parametrize("width", [1280, 360])
+def test_no_texts_of_the_chart_of_several_jobs_overlap(browser, tmp_path, jobs, width):
+    strategies = ("ddp", "tuned", "mg_wfbp", "wfbp", "a_strategy_of_my_own_with_a_long_name")
+    cases = [case(name, 1200 + 900 * number * job, 5, breakdown=None, prediction_error=None)
+             for job in range(jobs) for number, name in enumerate(strategies)]
+    for index, given in enumerate(cases):
+        given["workload"] |= {"name": f"a model with a rather long name, number {index // 10}",
+                              "requested_comm_ratio": 1 + index // 5 % 2}
+    browser.open(page_of_cases(cases, tmp_path), width)
+    boxes = browser.evaluate("""[...document.querySelectorAll('.opening svg text')].map(e => e.getBoundingClientRect())
+      .filter(box => box.width > 0).map(box => [box.left, box.right, box.top + 2, box.bottom - 2, box.height])""")
+    assert len(boxes) > 6 * jobs and all(0 <= left and right <= width and height >= 10 for left, right, _, _, height in boxes)
+    assert not [(a, b) for a, b in itertools.combinations(boxes, 2) if a[0] < b[1] and b[0] < a[1] and a[2] < b[3] and b[2] < a[3]]
+
+
+def test_a_run_of_several_jobs_has_answer_curves_and_settings_on_the_first_screen(browser, tmp_path):
+    program = os.environ.get("MERGEWISE_PROGRAM", ROOT / "build/release/bin/mergewise")
+    subprocess.run([program, "simulate", "scaling", "--no-report", "-o", tmp_path], check=True, timeout=600)
+    subprocess.run([sys.executable, "-m", "mergewise_report", tmp_path], cwd=ROOT / "reports", check=True)
+    check_first_screen_and_height(browser, tmp_path / "report.html", (".first-answer", ".opening .wide", ".to-set"), 4500)
+    names = browser.evaluate("[...document.querySelectorAll('.opening .wide text')].map(e => e.textContent)")
+    assert {"MG-WFBP", "OMGS-SGD, topk", "MergeComp, topk", "DDP (tuned)", "DDP, bf16"} <= set(names)
 
 
 def test_the_table_of_standard_with_real_layers_fits_1200_pixels(browser, tmp_path):
@@ -178,6 +207,7 @@ def test_the_table_of_standard_with_real_layers_fits_1200_pixels(browser, tmp_pa
     (tmp_path / "result.json").write_text(json.dumps(document))
     subprocess.run([sys.executable, "-m", "mergewise_report", tmp_path], cwd=ROOT / "reports", check=True)
     browser.open(tmp_path / "report.html", 1200)
+    browser.evaluate(OPEN_FOLDS)
     text, width, room = browser.evaluate(
         "(table => [table.innerText, table.offsetWidth, table.parentNode.clientWidth])(document.querySelector('.matrix'))")
     assert "(compute" in text and width <= room

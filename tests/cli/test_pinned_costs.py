@@ -28,8 +28,8 @@ def test_a_measured_profile_pins_the_costs(program, make_config, tmp_path, monke
     assert [line.split()[0] for line in done.stdout.splitlines()[-4:]] == [
         "Verdict:",
         "Profile:",
-        "Cluster:",
         "Record:",
+        "Cluster:",
     ]
     said = program.run("run", make_config(strategies=["optimal"], workloads=[{"profile": "profile.json"}]), "-v").stdout
     assert "pinned by the profile" in said and "calibrate" not in said

@@ -98,4 +98,4 @@ def test_a_dry_run_counts_the_memory_of_the_batch_that_a_gpu_keeps(program):
 def test_a_dry_run_takes_a_cluster_that_has_only_all_gathers(program):
     job = ("--cluster", "omgs_ethernet_1g", "--ranks", 4, "--strategy", "omgs,ddp")
     groups = program.json("run", "scaling", *job, "--dry-run", "--json")["groups"]
-    assert [group["cases"] for group in groups] == [0, 2]
+    assert [group["cases"] for group in groups] == [0, 0, 2]

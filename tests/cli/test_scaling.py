@@ -118,7 +118,7 @@ def test_a_simulation_of_scaling_has_advice_only_for_a_framework(program: Any) -
     assert [file.name for file in Path("out").iterdir()] == ["result.json"]
     assert result_of(Path("out"))["advice"]["settings"] == []
     page = page_of(Path("out/result.json"))
-    assert "no advice" not in page and page.index(" of 9 jobs") < page.index("Timeline of one step")
+    assert "no advice" not in page and page.index("against DDP's default") < page.index("Timeline of one step")
     succeed(program, *words, "--framework", "pytorch", "-o", "asked")
     assert result_of(Path("asked"))["advice"]["settings"]
 
@@ -158,7 +158,7 @@ def test_flags_name_networks_as_in_a_simulation(program: Any, job: Any) -> None:
 
 def test_a_baseline_adds_a_change_and_leaves_the_verdict(program: Any, job: Any) -> None:
     screen = succeed(program, "run", job(), "--baseline", "single", "-o", "out")
-    assert "The step of single against each rival" in screen
+    assert "The step of each strategy against single" in screen
     assert "vs-single" in screen and "against DDP's default" in screen
     plain, added = (rows_of(program, "report", "out", *flags) for flags in ((), ("--baseline", "single")))
     assert [row["change_fraction"] for row in plain] == [row["change_fraction"] for row in added]

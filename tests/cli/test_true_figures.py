@@ -120,7 +120,7 @@ def test_the_table_of_models_has_the_step_without_communication_and_the_ratio(pr
     assert all("topk means density=0.001" in text.replace("`", "") for text in (screen, markdown, page))
     opening = page.partition("Ranking:")[0]
     assert all(name in opening for name in ("MG-WFBP", "OMGS-SGD", "MergeComp"))
-    assert "with topk, " in opening.partition("Step time, and hidden share")[0]
+    assert "With topk, which is lossy" in Path("result.html").read_text().partition("Step time, and hidden share")[0]
     assert opening.count("The score is the geometric mean") == 1
 
 
@@ -137,9 +137,9 @@ def test_a_winner_has_its_range_and_its_loss(program: Any) -> None:
     rankings = result_of(Path("out"))["verdict"]["rankings"]
     loss, gain = (next(row["change"]["value"] for row in job["rows"] if row["change"]) for job in rankings)
     assert gain < -loss < -0.01
-    said = f"{100 * gain:+.1f} to {100 * loss:+.1f} %"
-    assert f"({said} in the single jobs). It is slower on googlenet_noaux." in words(done.stdout)
-    assert f"{said}, and it is slower on googlenet_noaux." in page_of(Path("out/result.json")).replace("\u2212", "-")
+    for text in (words(done.stdout), page_of(Path("out/result.json"))):
+        assert f"{-100 * gain:.0f} % against DDP's default on densenet121" in text
+        assert "slower on googlenet_noaux." in text
 
 
 def test_a_predicted_ranking_marks_slowed_compute_and_further_options(program: Any) -> None:

@@ -13,7 +13,6 @@ from statistics import geometric_mean
 from typing import Any
 
 import pytest
-from mergewise_report import headlines
 from mergewise_report.asked_figures import with_figures
 from mergewise_report.export.latex_export import latex_tables, latex_text
 from mergewise_report.results import load
@@ -75,6 +74,7 @@ def check_places(rows: list[Row]) -> None:
 
 
 def check_headline(headline: dict[str, Any], rows: list[Row], texts: list[str]) -> None:
+    """Only a result of one job has `texts`."""
     jobs, label = list(jobs_of(rows, headline["compressor"]).values()), rows[headline["leaders"][0]]["label"]
     if headline["by"] == "score":
         labels = {own for job in jobs for own in job}
@@ -85,19 +85,31 @@ def check_headline(headline: dict[str, Any], rows: list[Row], texts: list[str]) 
     led = {own: sum(job.get(own, float("inf")) < TIE * min(job.values()) for job in jobs) for own in jobs[0]}
     if headline["by"] == "jobs_led":
         assert headline["jobs_led"] == led[label] == max(led.values())
-        assert all(f"{led[label]} of {len(jobs)} jobs" in text for text in texts), texts
     else:
         means = {own: geometric_mean(job[own] for job in jobs) for own in jobs[0]}
         assert means[label] < TIE * min(means.values())
-    if label == "ddp":
-        return
-    assert all(label in text for text in texts)
-    ratios = [job[label] / job["ddp"] for job in jobs if {label, "ddp"} <= job.keys()]
-    expected = [geometric_mean(ratios)] * (headline["by"] == "score") if ratios else []
-    expected += [min(ratios), max(ratios)] if len(ratios) > 1 else []
-    for text in texts:
-        assert numbers(text)[: len(expected)] == in_percent(expected), text
-        assert len(ratios) < 2 or max(ratios) < TIE or "is slower on" in text
+    assert label == "ddp" or all(label in text for text in texts)
+
+
+def check_answer(verdict: dict[str, Any], rows: list[Row]) -> None:
+    """The greatest figure of each sentence is the greatest gain in the table."""
+    said = " ".join(verdict["answer"]["sentences"])
+    with_facts = list(zip(rows, verdict["rows"], strict=True))
+    in_ddp = [row for row, facts in with_facts if facts["needs"] == "ddp" and not facts["half_weights"]]
+    compressor = verdict["headlines"][0]["compressor"]
+    papers = ("mg_wfbp", "omgs", "mergecomp")
+    jobs = [job for headline in verdict["headlines"] for job in jobs_of(rows, headline["compressor"]).values()]
+    rival = "tuned" if any("tuned" in job and job.keys() & papers for job in jobs) else "ddp"
+    for claim, ratios in {
+        r"etter buckets are predicted to save (?:\d+ to )?(\d+) %": [
+            min(job.values()) / job["ddp"] for job in jobs_of(in_ddp, compressor).values() if "ddp" in job
+        ],
+        r"is predicted to beat DDP[^%]*? by (?:\d+ to )?(\d+) %": [
+            job[paper] / job[rival] for job in jobs for paper in papers if {paper, rival} <= job.keys()
+        ],
+    }.items():
+        gains = [100 * (1 - min(ratios))] if min(ratios, default=1) * TIE <= 1 else []
+        assert [int(figure) for figure in re.findall(claim, said)] == pytest.approx(gains, abs=0.51), said
 
 
 def check_rivals(verdict: dict[str, Any], rows: list[Row], tables: list[list[str]]) -> None:
@@ -108,6 +120,7 @@ def check_rivals(verdict: dict[str, Any], rows: list[Row], tables: list[list[str
         steps = [(ours[job].get(own["label"]), theirs.get(job, {}).get(other["label"])) for job in ours]
         ratios = [step / against for step, against in steps if step and against]
         assert (rival["jobs"], rival["slower_jobs"]) == (len(ratios), sum(ratio >= TIE for ratio in ratios))
+        ratios = [1 / ratio for ratio in ratios]  # A line has the change of the rival that it names.
         for line in lines:
             found = numbers(line)
             assert found == in_percent([geometric_mean(ratios), min(ratios), max(ratios)][: len(found)]), line
@@ -136,13 +149,21 @@ def test_a_verdict_follows_from_its_table(program: Any, tmp_path: Path, config: 
     )
     verdict, result = json.loads(stored), with_figures(load(file), baseline)
     entries = dict(re.findall(r"^  (uncompressed|\S.*?(?= \(lossy\)))(?: \(lossy\))?\s+(.*)", screen, re.MULTILINE))
-    for headline, on_page in zip(verdict["headlines"], result.verdict.headlines, strict=True):
-        said, subject = headlines.of(result, on_page), headline["compressor"].replace("none", "uncompressed")
-        on_screen = [entries[subject]] if "Verdict" in screen and not verdict.get("clusters") else []
-        check_headline(headline, rows, [" ".join(f"{said.lead} {said.single_jobs}".split()), *on_screen])
+    for headline in verdict["headlines"]:
+        subject = headline["compressor"].replace("none", "uncompressed")
+        check_headline(
+            headline, rows, [entries[subject]] if "Verdict, " in screen and not verdict.get("clusters") else []
+        )
+    if "answer" in verdict:
+        check_answer(verdict, rows)
+        assert list(result.verdict.answer.sentences) == verdict["answer"]["sentences"]
 
     on_page = [" ".join(row) for table in rival_tables(result) for row in table.rows]
-    tables = [lines_after("against each rival", screen, 1), lines_after("against each rival", markdown, 2), on_page]
+    tables = [
+        lines_after("each strategy against", screen, 1),
+        lines_after("each strategy against", markdown, 2),
+        on_page,
+    ]
     check_rivals(verdict, rows, [[re.sub(r"(?<= )0\.0\b", "+0.0", line) for line in lines] for lines in tables])
 
     if "| fastest |" not in markdown:

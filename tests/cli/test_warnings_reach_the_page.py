@@ -132,6 +132,7 @@ KINDS = {
         "simulate",
     ),
     "kScaledCosts": Kind(flag("costs_scaled"), "scaled", "costs are scaled", "simulate"),
+    "kNoisyNetwork": Kind(setting(network_noise=0.35), "varied by 35 %", "varied by 35 %", "simulate"),
     "kUncertainPlans": Kind(flag("plan_sensitive"), "measured costs are uncertain", "depends on uncertain costs"),
     "kSearchGaveUp": Kind(flag("search_cut_short"), "search for the buckets ended", "search for the buckets ended"),
     "kWithoutZeroWaits": Kind(flag("zero_waits_left_out"), "ZeRO's waits", "ZeRO's waits"),

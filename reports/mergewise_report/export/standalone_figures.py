@@ -3,6 +3,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import cast
 
 from mergewise_report import conditions
 from mergewise_report.export.grids import grids
@@ -77,7 +78,7 @@ def standalone_figures(run: RunView, only_overviews: bool = False) -> list[Stand
             batch=batch if own.batch is None else own.batch,
             is_measured=not run.result.simulated,
         )
-        for own in (*_grids(run), *chosen)
+        for own in (*_first_screen(run), *_grids(run), *chosen)
     ]
 
 
@@ -85,6 +86,21 @@ def cautions(run: RunView) -> str:
     """Returns what a caption must say: what was not real, and what speaks against the times. The page has the rest."""
     warnings = (banner.title.rstrip(":.") + "." for banner in run.banners if banner.kind != "caution")
     return " ".join([*warnings, conditions.brief(run.result)]).strip()
+
+
+def _first_screen(run: RunView) -> Iterator[StandaloneFigure]:
+    if not (first := run.first_screen):
+        return
+    if not first.curves:
+        yield StandaloneFigure(first.bars, "Step time of each strategy", first.legend, first.reading, text_columns=2)
+        return
+    grid = panel_grid.PanelGrid(tuple(tuple(cast(Panel, own.data) for own in row) for row in first.curves.rows))
+    yield StandaloneFigure(
+        canvas.Drawing(panel_grid, grid, f"{run.ident}-main-efficiency", canvas.WIDE),
+        "The main strategies by ranks",
+        remark=first.curves.signs,
+        text_columns=2,
+    )
 
 
 def _grids(run: RunView) -> Iterator[StandaloneFigure]:

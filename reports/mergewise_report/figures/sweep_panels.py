@@ -45,7 +45,7 @@ def draw(panel: Panel, size: canvas.Size) -> Figure:
     _above(ax, draw_curves(ax, panel, curves, marks), 13, "muted")
     _names(ax, panel, named, names, marks)
     footer.explain(figure, whole, names)
-    footer.notes(figure, [" ".join(signs(panel))])
+    footer.notes(figure, [" ".join(signs(panel))] if panel.has_signs else [])
     return figure
 
 

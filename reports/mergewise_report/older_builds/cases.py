@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fills in the figures of a case that its build did not store, or defined in another way."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -12,9 +13,10 @@ from mergewise_report.spans import PASSES, covered_time, spans_from, time_of
 
 # What these send may end in the next forward pass, which results from before `within_optimal` do not say.
 _NEXT_FORWARD = ("dear", "bytescheduler")
+_LONGEST_NS = 1e15
 
 
-def completed_case(case: Case, node: Node, simulated: bool) -> Case:
+def completed_case(case: Case, node: Node, simulated: bool, profiles: Mapping[str, Any]) -> Case:
     """Takes a case with only what `node` stores."""
     found: dict[str, Any] = {}
     if case.running_ranks is None and not simulated:  # `ranks` counted the processes, even if one stood for more.
@@ -27,10 +29,24 @@ def completed_case(case: Case, node: Node, simulated: bool) -> Case:
         found["sent_bytes"] = _sent_bytes(node)
     if case.predicted_parts is None:
         found["predicted_parts"] = _predicted_parts(node)
+    if case.bucket_latency_ns and node.get("overlapped_latency_ns").is_null():
+        found["bucket_latency_ns"] = max(case.bucket_latency_ns, _beside_compute(case, profiles.get(case.profile)))
     if case.breakdown:
         found["breakdown"] = _by_labels(case.breakdown)
     changed = {name: value for name, value in found.items() if value is not getattr(case, name)}
     return replace(case, **changed) if changed else case
+
+
+def _beside_compute(case: Case, profile: object) -> float:
+    """Returns the ns of the smallest collective beside real layers, or 0. Only the profile had it."""
+    collective = next(iter(case.plan.collectives), "") if case.plan else ""
+    cost = profile
+    for key in (collective, "variants", "beside_compute"):
+        cost = cost.get(key) if isinstance(cost, dict) else None
+    match cost:
+        case {"points": [[_, int() | float() as ns], *_]} | {"a_ns": int() | float() as ns}:
+            return float(ns) if 0 < ns < _LONGEST_NS else 0
+    return 0
 
 
 def _sent_bytes(case: Node) -> float | None:
