@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import cluster_tables
 import demo_files
+import front_page
 import gpu_clusters
 import paper_jobs
 import papers_ranking
@@ -105,6 +106,11 @@ def _publish(launched: LaunchedParts, machine: str, pages: dict[str, str], out: 
     return filled
 
 
+def write_front_page(root: Path) -> None:
+    page = root / "README.md"
+    page.write_text(_filled(page, {"answer": front_page.answer(PROGRAM, root)}), encoding="utf-8")
+
+
 def write_gpu_clusters(root: Path) -> None:
     """These simulations take too long to repeat at every `write`."""
     page = root / "docs/results.md"
@@ -116,10 +122,7 @@ def launched_parts(program: Path) -> dict[str, LaunchedParts]:
     return {
         "papers_real": LaunchedParts(
             studies=(papers_ranking.STUDY,),
-            parts={
-                ("README.md", "scores"): partial(papers_ranking.scores_table, program),
-                ("docs/papers.md", "papers_real"): partial(papers_ranking.steps_table, program),
-            },
+            parts={("docs/papers.md", "papers_real"): partial(papers_ranking.scores_table, program)},
         ),
         "scaling": LaunchedParts(
             studies=(scaling_figure.STUDY,),

@@ -14,7 +14,7 @@ MARGIN = 16
 
 def all_but(selector: str) -> str:
     """A CSS selector for the parts of a page that are neither inside nor around the selected ones."""
-    return f"main :not(:is({selector}), :is({selector}) *, :has({selector}))"
+    return f"main :not(:is({selector}), :is({selector}) *, :has(:is({selector})))"
 
 
 def screenshot(page: Path, target: Path, hidden: str) -> None:

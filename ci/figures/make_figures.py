@@ -12,6 +12,7 @@ from pathlib import Path
 import cluster_runs
 import figure_pages
 import figure_runs
+import front_page
 import guide_pages
 import guide_pictures
 import paper_jobs
@@ -23,7 +24,7 @@ import standard_scores
 import stored_launches
 from tutorial_page import ROOT, StepFailed
 
-STEPS = (*figure_pages.MEASURING_STEPS, "guide", "write", "gpu_clusters", "picture")
+STEPS = (*figure_pages.MEASURING_STEPS, "guide", "write", "front_page", "gpu_clusters", "picture")
 
 
 def rewrite_guide(out: Path, busy: bool) -> None:
@@ -37,6 +38,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="ci/figures.sh", description=__doc__)
     parser.add_argument("steps", nargs="*", metavar="STEP", help=f"{', '.join(STEPS)} (default: all)")
     parser.add_argument("--demo", type=Path, metavar="DIR", help="reuse the result of the demo there")
+    parser.add_argument("--gpu", type=Path, metavar="DIR", help="publish the launches of papers_real on a GPU there")
     parser.add_argument("--busy", action="store_true", help="measure next to other work, and label the figures so")
     parser.add_argument("--no-build", action="store_true", help="measure with build/release as it is")
     options = parser.parse_args()
@@ -73,6 +75,11 @@ def main() -> int:
                 rewrite_guide(out, options.busy)
             elif step == "write":
                 figure_pages.write(out, ROOT)
+            elif step == "front_page":
+                if options.gpu:
+                    front_page.store_gpu_launches(options.gpu, ROOT)
+                front_page.draw(figure_runs.PROGRAM, ROOT)
+                figure_pages.write_front_page(ROOT)
             elif step == "gpu_clusters":
                 figure_pages.write_gpu_clusters(ROOT)
             else:

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the scaling figures of the README and the manual from the stored launches, and writes their caption."""
+"""Draws the scaling figure of the README and the manual from the stored launches, and writes its caption."""
 
-import tempfile
 from pathlib import Path
 
 import stored_launches
 from figure_runs import Json
-from guide_pictures import all_but, screenshot
 from markdown_text import wrapped
 from mergewise_report import units
 
@@ -28,7 +26,8 @@ def caption(program: Path, results: list[Json]) -> str:
     return wrapped(
         f"The figure pools {len(results)} launches of the first command, and its whiskers are 95 % intervals between "
         f"them. The steps are [corrected to one speed](#one-speed-of-the-machine), at which compute alone takes "
-        f"{compute_ms}{units.NBSP}ms. Faster layers would hide less. On 64 ranks at 1 Gbit/s, the efficiency is "
+        f"{compute_ms}{units.NBSP}ms. A GPU's curves would be far lower on these networks, because its layers are "
+        "faster. On 64 ranks at 1 Gbit/s, the efficiency is "
         f"{efficiency('ddp')} with DDP's default, {efficiency('tuned')} with its tuned buckets, and "
         f"{efficiency('mg_wfbp')} with MG-WFBP. Top-k raises that of DDP's default to "
         f"{efficiency('ddp', has_top_k=True)}."
@@ -36,9 +35,4 @@ def caption(program: Path, results: list[Json]) -> str:
 
 
 def draw(program: Path, root: Path) -> None:
-    with tempfile.TemporaryDirectory() as directory:
-        page = Path(directory, "report.html")
-        page.write_text(
-            stored_launches.report_page(STUDY, program, stored_launches.load(STUDY, root)), encoding="utf-8"
-        )
-        screenshot(page, root / PICTURE, all_but(".opening .halves"))
+    stored_launches.draw(STUDY, program, stored_launches.load(STUDY, root), ".opening .halves", root / PICTURE)

@@ -17,6 +17,7 @@ sys.path.insert(0, str(ROOT / "ci/figures"))
 
 import figure_pages  # noqa: E402
 import figure_runs  # noqa: E402
+import front_page  # noqa: E402
 import gpu_clusters  # noqa: E402
 import launches  # noqa: E402
 import papers_ranking  # noqa: E402
@@ -73,6 +74,15 @@ def changes_by_model(verdict, cases, strategy, ratio):
     }
 
 
+def rows_by_model(verdict, cases, compressor):
+    """Returns the rows of each model's ranking by label."""
+    return {
+        cases[ranking["baseline"]]["workload"]["name"].split()[0]: {row["label"]: row for row in ranking["rows"]}
+        for ranking in verdict["rankings"]
+        if ranking["compressor"].startswith(compressor)
+    }
+
+
 def test_the_scores_follow_from_the_jobs(program):
     stored = stored_launches.load(standard_scores.STUDY, ROOT)
     verdict = stored_launches.pooled_verdict(program.path, stored)
@@ -116,18 +126,24 @@ def test_no_low_curve_of_the_scaling_figure_rises(program):
     assert not [curve for curve in curves.values() for a, b in itertools.pairwise(curve) if a + 0.02 < b < 0.9]
 
 
-def test_the_readmes_conclusions_are_those_of_rank(program):
+def test_the_readmes_answer_is_that_of_the_leading_launches(program):
+    expected = front_page.answer(program.path, ROOT).replace("\N{NO-BREAK SPACE}", " ")
+    assert generated("answer", "README.md") == expected, "run ci/figures.sh front_page"
+
+
+def test_the_conclusions_on_the_papers_are_those_of_rank(program):
     stored = stored_launches.load(papers_ranking.STUDY, ROOT)
     verdict = stored_launches.pooled_verdict(program.path, stored)
     dense, sparse = (
         {row["label"]: row for row in score["rows"]} for score in verdict["scores"] if score["comm_ratio"] is None
     )
-    jobs = {name: papers_ranking.rows_by_model(verdict, stored[0]["cases"], name) for name in ("none", "topk")}
+    jobs = {name: rows_by_model(verdict, stored[0]["cases"], name) for name in ("none", "topk")}
 
     def proven(outcome, compressor, strategy):
         return {model for model, job in jobs[compressor].items() if job[strategy]["change"]["verdict"] == outcome}
 
     assert dense["tuned"]["place"] == sparse["tuned"]["place"] == 1
+    assert proven("faster", "none", "tuned") == proven("faster", "topk", "tuned") == {"densenet121"}
     assert not proven("faster", "none", "mg_wfbp") and proven("slower", "none", "mg_wfbp") == {"bert_base"}
     assert proven("slower", "topk", "mergecomp") == {"resnet50", "bert_base"}
     gains = proven("faster", "topk", "omgs")
@@ -170,7 +186,7 @@ def test_what_the_results_say_of_compression_is_todays_prediction(program, tmp_p
 
 def test_what_the_manual_says_of_the_papers_costs_is_todays_prediction(program, tmp_path):
     result = program.json("simulate", "papers", "--out", tmp_path, "--no-report", "--json")
-    jobs = papers_ranking.rows_by_model(result["verdict"], result["cases"], "none")
+    jobs = rows_by_model(result["verdict"], result["cases"], "none")
     assert [model for model, job in jobs.items() if job["mg_wfbp"]["change"]["value"] < -0.02] == ["densenet121"]
     top_k, dgc = (scores_by_ratio(result["verdict"], compressor)[None] for compressor in ("topk", "dgc"))
     assert -10 < top_k["omgs"] < 0 < top_k["mergecomp"] and -10 < dgc["mergecomp"] < 0 < dgc["omgs"]
@@ -185,10 +201,10 @@ def test_the_readme_has_todays_prediction_for_mg_wfbp(program, tmp_path):
     assert "predicts no gain for MG-WFBP" in README
 
 
-def test_the_readme_has_the_memory_of_its_ranking(program):
+def test_the_manual_has_the_memory_of_the_papers_ranking(program):
     """The layers' buffers grow with the CPU's cache, until they hold all operands of a step."""
     needed = program.json("run", "papers_real", "--dry-run", "--json")["memory_bytes"] / 2**30
-    ((least, most),) = re.findall(r"needs (\d) to (\d) GiB for each", README)
+    ((least, most),) = re.findall(r"needs (\d) to (\d) GiB for each", (ROOT / "docs/papers.md").read_text("utf-8"))
     assert int(least) <= needed <= int(most)
 
 

@@ -1,13 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every run for GPUs that the manual shows ends with a trusted verdict, at its real size, on the contended clock."""
 
+import json
 import shutil
+import sys
 
 import pytest
 from documented_runs import documented_runs, runs_on_gpus
 from hollow import OTHER_NCCL, clock_variables
 from needs import BUILD
 from processes import ROOT
+
+sys.path.insert(0, str(ROOT / "ci/figures"))
+
+import front_page  # noqa: E402
+import papers_ranking  # noqa: E402
+from figure_runs import RunRejected  # noqa: E402
 
 COMMANDS = list(filter(runs_on_gpus, documented_runs()))
 RANKINGS = ["papers_real --device cuda", "scaling --device cuda --cluster ethernet_10g"]
@@ -33,6 +41,27 @@ def check_trusted(result):
     assert result["verdict"]["headlines"]
 
 
+def check_leads_the_readme_only_if_real_and_trusted(result, directory):
+    root, launch = directory / "checkout", directory / "measured/launch/result.json"
+    shutil.copytree(ROOT / papers_ranking.STUDY.stored, root / papers_ranking.STUDY.stored)
+    launch.parent.mkdir(parents=True)
+
+    def readme():
+        launch.write_text(json.dumps(result))
+        front_page.store_gpu_launches(directory / "measured", root)
+        return " ".join(front_page.answer(BUILD / "bin/mergewise", root).split())
+
+    with pytest.raises(RunRejected, match="emulated GPU"):
+        readme()
+    gpu = result["environment"]["gpu"]
+    del gpu["virtual_clock"]
+    text = readme()
+    assert front_page.CHART_OF_GPU in text and f"on one {gpu['name']}" in text and "is modeled" in text
+    assert " ".join(" ".join(result["verdict"]["answer"]["sentences"]).split()) in text
+    result["trust"]["level"] = "distrusted"
+    assert "on two CPU ranks" in readme()
+
+
 @pytest.mark.parametrize("command", RANKINGS)
 def test_the_rankings_show_a_difference_on_one_h200(version, machine, command):
     assert command in COMMANDS
@@ -42,6 +71,8 @@ def test_the_rankings_show_a_difference_on_one_h200(version, machine, command):
     dense = [ranking for ranking in result["verdict"]["rankings"] if ranking["compressor"] == "none"]
     changes = [row["change"] for ranking in dense for row in ranking["rows"] if row["change"]]
     assert any(change["value"] < -0.05 and change["verdict"] == "faster" for change in changes)
+    if result["name"] == front_page.ON_GPU.config:
+        check_leads_the_readme_only_if_real_and_trusted(result, machine.directory)
 
 
 @pytest.mark.nightly
