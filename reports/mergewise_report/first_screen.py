@@ -56,7 +56,9 @@ def first_screen(
 def _row(setting: JobSetting, job: jobs.Job, result: Result) -> SettingRow:
     step = duration(next(row.step_ns for row in job.timed if row.case.index == setting.baseline), 4)
     if setting.best is None or setting.change is None or not setting.bucket_cap_mb:
-        return SettingRow(job.title, step, "", "no other size was compared: add the strategy tuned", DASH)
+        has_advice = result.simulated and result.advice and result.advice.settings
+        remedy = "see the advice below" if has_advice else "add the strategy tuned"
+        return SettingRow(job.title, step, "", f"no other size was ranked: {remedy}", DASH)
     size, *others = map(typed, setting.bucket_cap_mb)
     interval = change_range(setting.change.low, setting.change.high)
     change = change_text(setting.change.value) + f" ({interval})" * bool(interval)
@@ -65,5 +67,5 @@ def _row(setting: JobSetting, job: jobs.Job, result: Result) -> SettingRow:
         return SettingRow(job.title, step, f"bucket_cap_mb={size}", remark, change)
     is_unsure = setting.change.verdict == "faster"
     lacks = "gains less than 1 %" if result.simulated else "has no proven gain"
-    why = "these times are not trusted" if is_unsure else f"the best size, {size}, {lacks}"
+    why = "these times are not trusted" if is_unsure else f"the best other size, {size}, {lacks}"
     return SettingRow(job.title, step, "", f"keep the default: {why}", change)

@@ -20,7 +20,7 @@ from mergewise_report.rival_tables import rival_tables
 from mergewise_report.scaling_tables import scaling_jobs, scaling_tables
 from mergewise_report.scaling_view import ScalingView, scaling_view
 from mergewise_report.secret_variables import environment_without_secrets
-from mergewise_report.step_matrix import step_matrix
+from mergewise_report.step_matrix import predicts_a_run, step_matrix
 
 # Beyond these a page would be too heavy to open; the page says what it left out.
 MOST_ROWS_IN_A_FIGURE = 20
@@ -179,7 +179,8 @@ def _run(whole, ident, left, errors, exported=False):
     curves, figures = list(job_sweeps(result, errors)), scaling_tables(result)
     studied = scaling_jobs(result) if result.simulated and whole.advice and not advised else []
     scaling = scaling_view(result, curves, ident)
-    begins_with_advice = result.simulated and (whole.verdict.clusters or advised) and not scaling.opening
+    is_for_a_training = whole.verdict.clusters or (advised and not predicts_a_run(whole))
+    begins_with_advice = result.simulated and is_for_a_training and not scaling.opening
     chart = ranking_chart(whole, settings) if whole.verdict.has_several_jobs and not begins_with_advice else None
     return RunView(
         ident=ident,

@@ -19,6 +19,11 @@ _LINK_OF_A_RUN = "emulated link"  # A prediction of a run has this `cluster`.
 _Column = list[tuple[Job, Section]]  # It has at most one section of each compressor.
 
 
+def predicts_a_run(result: Result) -> bool:
+    """Any other simulation predicts a training."""
+    return all(case.cluster == _LINK_OF_A_RUN for case in result.cases)
+
+
 def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -> Matrix | None:
     """Returns None unless several models have hidden shares. A prediction must be that of a run.
 
@@ -26,8 +31,8 @@ def step_matrix(result: Result, jobs: Sequence[Job], links: Mapping[int, str]) -
     """
     models = {job.name for job in jobs if any(row.case.row.hidden is not None for row in job.timed)}
     columns = _columns(as_columns(jobs))
-    predicts_a_run = len(columns) == len(models) and all(case.cluster == _LINK_OF_A_RUN for case in result.cases)
-    if len(models) < 2 or len(columns) > MAX_JOBS or (result.simulated and not predicts_a_run):
+    is_like_a_run = len(columns) == len(models) and predicts_a_run(result)
+    if len(models) < 2 or len(columns) > MAX_JOBS or (result.simulated and not is_like_a_run):
         return None
     compressors = [headline.compressor for headline in result.verdict.headlines]
     lines = []

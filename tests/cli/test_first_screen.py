@@ -65,7 +65,7 @@ def test_an_older_result_has_the_chart_without_sentences_and_exports_it(tmp_path
     assert "It matches no training" in text
     assert "DDP's default on" not in text
     assert cli.main(["export", str(tmp_path / "result.json"), "--svg", "--pdf", "-o", str(tmp_path / "figures")]) == 0
-    (chart,) = (tmp_path / "figures").glob("*ranking.svg")
+    (chart,) = (tmp_path / "figures").glob("r1-ranking-*.svg")
     assert chart.with_suffix(".pdf").exists()
     labels = re.findall(r">([^<]+)</text>", chart.read_text())
     assert {"MG-WFBP", "OMGS-SGD", "MergeComp", "DDP, tuned", "hidden"} <= set(labels)
@@ -78,3 +78,10 @@ def test_the_conditions_have_the_latency_that_a_bucket_pays_beside_the_layers(tm
         case["overlapped_latency_ns"] = 52e6
     (tmp_path / "result.json").write_text(json.dumps(stored))
     assert "and 52 ms of latency for a bucket" in " ".join(conditions.line(load(tmp_path / "result.json")).split())
+
+
+def test_the_prediction_of_a_run_begins_with_its_answer_like_the_run(program: Any, tmp_path: Path) -> None:
+    flags = ("--compressor", "none", "--strategy", "ddp,tuned,mg_wfbp", "--json", "-o", tmp_path)
+    sentences = program.json("simulate", "papers", *flags)["verdict"]["answer"]["sentences"]
+    text = page_of(tmp_path / "result.json")
+    assert text.index(" ".join(sentences[0].split())) < text.index("What to set in DDP") < text.index("A change pays")
