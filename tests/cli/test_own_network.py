@@ -77,6 +77,9 @@ def test_every_output_repeats_that_the_calibration_was_noisy(program: Any, make_
     validator("result").validate(result_of(Path("out")))
     if command == "run":
         assert said in succeed(program, "run", "out/result.json", "-o", "second")
+    else:
+        advice = ("--model", "resnet18", "--gpu", "a100", "--ranks", 6)
+        assert said in succeed(program, "simulate", *advice, "--cluster", write_measured_on(6, noise=0.35))
 
 
 def test_one_slow_size_of_a_file_does_not_slow_the_larger_ones(program: Any, make_config: Any) -> None:

@@ -50,6 +50,12 @@ def on_second_job(**keys: Any) -> Callable[[Document], None]:
     return change
 
 
+def with_noisy_network(result: Document) -> None:
+    """The page shows the verdict's sentence, which test_own_network.py follows from the cluster file."""
+    cases_of(result)[0]["network_noise"] = 0.35
+    result["verdict"]["conditions"] = ["The times of lab varied by 35 % in its calibration."]
+
+
 def with_command(result: Document) -> None:
     for case in cases_of(result):
         case.update(strategy="priority", options={}, named_options={})
@@ -132,7 +138,7 @@ KINDS = {
         "simulate",
     ),
     "kScaledCosts": Kind(flag("costs_scaled"), "scaled", "costs are scaled", "simulate"),
-    "kNoisyNetwork": Kind(setting(network_noise=0.35), "varied by 35 %", "varied by 35 %", "simulate"),
+    "kNoisyNetwork": Kind(with_noisy_network, "varied by 35 %", "varied by 35 %", "simulate"),
     "kUncertainPlans": Kind(flag("plan_sensitive"), "measured costs are uncertain", "depends on uncertain costs"),
     "kSearchGaveUp": Kind(flag("search_cut_short"), "search for the buckets ended", "search for the buckets ended"),
     "kWithoutZeroWaits": Kind(flag("zero_waits_left_out"), "ZeRO's waits", "ZeRO's waits"),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/tools/advice/simulated/simulation_text.hpp"
 
+#include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/screen/cluster_screen.hpp"
@@ -70,7 +71,10 @@ std::string simulation_text(const Result& result, bool all, const ScreenPaths& p
   if (!all && (ranks_clusters || scales || has_step_matrix(cases, result.verdict)))
     return screen_text(ranking_screen(result, paths));
   if (!all && !advice.empty()) {
-    return skipped_scenarios(result) + advice + ending;
+    std::string noise;
+    for (const std::string& sentence : noisy_network_sentences(cases))
+      noise += wrapped_line(sentence);
+    return skipped_scenarios(result) + advice + noise + ending;
   }
   const bool few = cases.size() <= kMaxListedCases;
   const std::string details =
