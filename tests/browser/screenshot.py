@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A picture of a report, e.g. the README's:
+"""A picture of a report, e.g. that of docs/advice.md:
 
 python tests/browser/screenshot.py out/quickstart/report.html docs/report.png --height 1180
 """
