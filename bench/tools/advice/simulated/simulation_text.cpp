@@ -3,6 +3,7 @@
 
 #include "bench/core/table.hpp"
 #include "bench/core/terminal.hpp"
+#include "bench/core/text.hpp"
 #include "bench/result/case_labels.hpp"
 #include "bench/screen/cluster_screen.hpp"
 #include "bench/screen/measured_screen.hpp"
