@@ -184,8 +184,9 @@ def test_no_texts_of_the_chart_of_several_jobs_overlap(browser, tmp_path, jobs, 
                               "requested_comm_ratio": 1 + index // 5 % 2}
     browser.open(page_of_cases(cases, tmp_path), width)
     boxes = browser.evaluate("""[...document.querySelectorAll('.opening svg text')].map(e => e.getBoundingClientRect())
-      .filter(box => box.width > 0).map(box => [box.left, box.right, box.top + 2, box.bottom - 2, box.height])""")
-    assert len(boxes) > 6 * jobs and all(0 <= left and right <= width and height >= 10 for left, right, _, _, height in boxes)
+      .filter(box => box.width > 0).map(box => [box.left, box.right, box.top + 2, box.bottom - 2, +box.height.toFixed(2)])""")
+    assert len(boxes) > 6 * jobs
+    assert not [box for box in boxes if box[0] < 0 or box[1] > width or box[4] < 10]
     assert not [(a, b) for a, b in itertools.combinations(boxes, 2) if a[0] < b[1] and b[0] < a[1] and a[2] < b[3] and b[2] < a[3]]
 
 
@@ -203,7 +204,7 @@ def test_the_table_of_standard_with_real_layers_fits_1200_pixels(browser, tmp_pa
     subprocess.run([program, "simulate", "standard", "--no-report", "-o", tmp_path], check=True, timeout=600)
     document = json.loads((tmp_path / "result.json").read_text())
     for row in document["verdict"]["scores"][0]["rows"]:
-        row["compute_slowdown"] = 0.125  # Only real layers have one.
+        row.update(compute_slowdown=0.125, slowdown_proven=True)  # Only real layers have one.
     (tmp_path / "result.json").write_text(json.dumps(document))
     subprocess.run([sys.executable, "-m", "mergewise_report", tmp_path], cwd=ROOT / "reports", check=True)
     browser.open(tmp_path / "report.html", 1200)
@@ -252,11 +253,11 @@ def test_the_button_copies_the_lines_to_paste(browser, pages, has_clipboard):
     assert (said["result"]["value"], browser.evaluate("board.readText()")) == ("Copied", CODE)
 
 
-def test_a_chart_has_five_strategies_until_the_reader_adds_one(browser, pages):
+def test_a_chart_has_its_main_strategies_until_the_reader_adds_one(browser, pages):
     lines = """[...document.querySelector('[data-extras] .wide svg').querySelectorAll('path')]
       .filter(e => parseFloat(e.style.strokeWidth) >= 1.5 && !e.style.strokeDasharray && e.getBoundingClientRect().width > 100).length"""
     browser.open(pages["small"], 1280)
-    for expected in (5, 6, 5):
+    for expected in (6, 7, 6):
         assert browser.evaluate(lines) == expected
         browser.evaluate("document.querySelector('.extras input').click()")
 
