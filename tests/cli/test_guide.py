@@ -22,7 +22,7 @@ from tutorial_page import StepFailed, excerpt_of, with_outputs  # noqa: E402
 EXACT = re.compile(r"mergewise simulate |.*--dry-run")
 # The first columns of a table's head, a heading, and the paths of written files depend on no measurement.
 STEADY = re.compile(
-    r"(?m)^(?:\[0\])? ?((?:strategy|setting|bucket|case|host|Time \(%\))  +\S+ +\S+"
+    r"(?m)^(?:\[0\])? ?((?:strategy|setting|bucket|case|host|ranks|Time \(%\))  +\S+ +\S+"
     r"|Exposed time \(|(?:Report|Export): \S+)"
 )
 OUTPUT = "device\n\nhead\nrow\nbound\n\nadvice\npath\n"
